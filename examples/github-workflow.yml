@@ -1,5 +1,5 @@
 # Copy this file to .github/workflows/. It runs a repository's tests with halab's fixture `cloud`.
-# The runner is an x86-64 Debian host with Python 3.15, 14 GiB of memory and sudo without a password. It keeps the
+# The runner is an x86-64 Debian host with git, Python 3.15, 14 GiB of memory and sudo without a password. It keeps the
 # images and the golden snapshots from run to run. The repository variable HALAB_URL is halab's git URL, such as
 # https://…/halab.git.
 name: HA tests
@@ -20,8 +20,6 @@ jobs:
         env:
           HALAB_URL: ${{ vars.HALAB_URL }}
         run: |
-          sudo apt-get update
-          sudo apt-get install --yes gcc git libvirt-dev pkg-config
           python3.15 -m venv "$RUNNER_TEMP/venv"
           "$RUNNER_TEMP/venv/bin/pip" install pytest "git+$HALAB_URL"
 

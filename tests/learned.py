@@ -12,15 +12,15 @@ import tempfile
 from functools import cache
 from pathlib import Path
 
+from halab import tools
 from halab.backend.hypervisor import Hypervisor
-from halab.host.packages.install import exists
-from halab.host.packages.requirements import Need, missing
 from halab.host.probe import virt_type
 from halab.project import cache_root
 
-LACKING = [one.name for one in missing(exists, [Need.ALWAYS, Need.EMBEDDED])]
+LACKING = [] if tools.are_made() else ["halab's tools"]
 #: halab and libvirt renew what they find there if it is out of date. Some tests change `cache_root`.
 _FOLDER = cache_root() / "tests-learned"
+_TOOLS = tools.folder().parent
 CAPABILITIES = Path("cache/libvirt")
 
 
@@ -38,6 +38,14 @@ def _learn() -> None:
             hypervisor.start()
         finally:
             hypervisor.remove()
+
+
+def lend_tools(cache_folder: Path) -> Path:
+    """Make it a cache that has this machine's tools, and return it."""
+    cache_folder.mkdir(parents=True, exist_ok=True)
+    if not LACKING and not (cache_folder / "tools").exists():
+        (cache_folder / "tools").symlink_to(_TOOLS)
+    return cache_folder
 
 
 def hand_on(state: Path) -> None:

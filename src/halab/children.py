@@ -44,9 +44,10 @@ def environment(**more: str) -> dict[str, str]:
 
 
 def search() -> str:
-    """PATH after halab's own tools, plus the sbin folders, which not every caller has."""
-    given = (os.environ.get("PATH") or os.defpath).split(os.pathsep)
-    return os.pathsep.join(dict.fromkeys([*tools.search_path(), *given, *_SBIN]))
+    """PATH with halab's own tools, and with the sbin folders, which not every caller has."""
+    given = os.environ.get("PATH") or os.defpath
+    folders = tools.around(os.pathsep.join([given, *_SBIN])).split(os.pathsep)
+    return os.pathsep.join(dict.fromkeys(folders))
 
 
 def which(program: str) -> str | None:

@@ -9,10 +9,9 @@ import re
 import shutil
 import subprocess
 import tempfile
+from contextlib import closing
 from pathlib import Path
-
-import libvirt  # type: ignore[import-untyped]
-import libvirt_qemu  # type: ignore[import-untyped]
+from typing import Any
 
 from halab.backend.hypervisor import FenceConfig, FenceGroup, Hypervisor
 from halab.components.model.topology import derive
@@ -20,7 +19,7 @@ from halab.components.variant import load
 from halab.embedded.engine.state import Resource
 from halab.embedded.engine.storage.checkpoint import Sealer, Store
 from halab.embedded.engine.storage.cipher import Cipher
-from halab.embedded.providers.libvirt.host import define
+from halab.embedded.providers.libvirt.host import api, define
 from halab.host.files import write_text
 from halab.provider import Secret
 from halab.stack.keys import Keys
@@ -107,7 +106,7 @@ class Counting:
 
     def _machines(self, workspace: Workspace) -> None:
         topology = workspace.topology
-        connection = libvirt.open(self.hypervisor.uri)
+        connection = api().open(self.hypervisor.uri)
         network = topology.cloud
         # the guests have no address: the host refuses in their stead, where a silent one is waited for
         refusing = "".join(f"<ip family='ipv4' address='{node.ip}' prefix='32'/>" for node in topology.nodes)
@@ -158,23 +157,23 @@ class Counting:
         command = ["virsh", "--quiet", "-c", self.hypervisor.uri, *arguments]
         return subprocess.run(command, check=True, capture_output=True, text=True).stdout
 
-    def _domains(self, connection: libvirt.virConnect) -> dict[str, libvirt.virDomain]:
+    def _domains(self, connection: Any) -> dict[str, Any]:
         """The active ones, by their nodes."""
-        active = connection.listAllDomains(libvirt.VIR_CONNECT_LIST_DOMAINS_ACTIVE)
+        active = connection.listAllDomains(api().VIR_CONNECT_LIST_DOMAINS_ACTIVE)
         return {domain.name().removeprefix("halab-tiny-"): domain for domain in active}
 
     def running(self) -> tuple[str, ...]:
-        with libvirt.open(self.hypervisor.uri) as connection:
+        with closing(api().open(self.hypervisor.uri)) as connection:
             return tuple(sorted(self._domains(connection)))
 
     def counts(self) -> dict[str, int]:
         """What each VM has counted to. Fails when one has seen its disk and its RAM disagree."""
         found = {}
-        with libvirt.open(self.hypervisor.uri) as connection:
+        with closing(api().open(self.hypervisor.uri)) as connection:
             for node, domain in self._domains(connection).items():
                 command = f"xp /2wx {_COUNTER:#x}"
-                said = libvirt_qemu.qemuMonitorCommand(
-                    domain, command, libvirt_qemu.VIR_DOMAIN_QEMU_MONITOR_COMMAND_HMP
+                said = api("libvirt_qemu").qemuMonitorCommand(
+                    domain, command, api("libvirt_qemu").VIR_DOMAIN_QEMU_MONITOR_COMMAND_HMP
                 )
                 count, flag = (int(word, 16) for word in re.findall(r"0x([0-9a-f]{8})\b", said))
                 assert flag == 0, f"{node}: disk and RAM disagree after {count}"

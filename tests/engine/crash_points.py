@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
+import re
 import threading
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
-import libvirt  # type: ignore[import-untyped]
+from halab.embedded.providers.libvirt.helper import Helper
 
 #: What changes something at libvirt, by class.
 CHANGES: Mapping[str, Sequence[str]] = {
@@ -48,6 +49,16 @@ class Points:
         setattr(owner, name, passing)
 
     def around_libvirt(self) -> None:
-        for owner, names in CHANGES.items():
-            for name in names:
-                self.around(getattr(libvirt, owner), name, f"{owner}.{name}")
+        plain = Helper.call
+        watched = {name for names in CHANGES.values() for name in names}
+
+        def passing(helper: Helper, target: Any, name: str, /, *args: Any, **rest: Any) -> Any:
+            owner = re.search(r"vir\w+", plain(helper, target, "__repr__"))[0] if name in watched else ""
+            if name not in CHANGES.get(owner, ()):
+                return plain(helper, target, name, *args, **rest)
+            self.pass_(f"before {owner}.{name}")
+            result = plain(helper, target, name, *args, **rest)
+            self.pass_(f"after {owner}.{name}")
+            return result
+
+        Helper.call = passing

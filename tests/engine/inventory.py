@@ -5,11 +5,12 @@ from __future__ import annotations
 import json
 from collections.abc import Iterator
 from pathlib import Path
+from typing import Any
 
-import libvirt  # type: ignore[import-untyped]
 from lxml import etree
 
 from halab.backend.hypervisor import INSIDE_POOL, Hypervisor
+from halab.embedded.providers.libvirt.host import api
 
 OBJECTS = {"Domain": "domain", "Network": "network", "Pool": "pool", "Volume": "volume", "CloudInitDisk": "volume"}
 
@@ -28,13 +29,13 @@ def known(checkpoint: Path) -> set[str]:
 
 def real(hypervisor: Hypervisor) -> set[str]:
     """What libvirt has. It, the files of its pools and the processes there are must agree."""
-    connection = libvirt.open(hypervisor.uri)
+    connection = api().open(hypervisor.uri)
     try:
         found = {f"domain {one.name()} {one.UUIDString()}" for one in connection.listAllDomains()}
         found |= {f"network {one.name()} {one.UUIDString()}" for one in connection.listAllNetworks()}
         found |= {f"pool {one.name()} {one.UUIDString()}" for one in connection.listAllStoragePools()}
         volumes = {line for pool in connection.listAllStoragePools() for line in _volumes(pool)}
-        running = {one.name() for one in connection.listAllDomains(libvirt.VIR_CONNECT_LIST_DOMAINS_ACTIVE)}
+        running = {one.name() for one in connection.listAllDomains(api().VIR_CONNECT_LIST_DOMAINS_ACTIVE)}
         bridges = {one.bridgeName() for one in connection.listAllNetworks() if one.isActive()}
     finally:
         connection.close()
@@ -49,7 +50,7 @@ def real(hypervisor: Hypervisor) -> set[str]:
     return found | volumes
 
 
-def _volumes(pool: libvirt.virStoragePool) -> Iterator[str]:
+def _volumes(pool: Any) -> Iterator[str]:
     pool.refresh()
     assert etree.fromstring(pool.XMLDesc()).findtext("target/path", "").startswith(str(INSIDE_POOL))
     for volume in pool.listAllVolumes():

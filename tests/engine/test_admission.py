@@ -8,9 +8,9 @@ import sys
 from collections.abc import Iterator
 from dataclasses import replace
 from pathlib import Path
+from typing import Any
 from uuid import uuid4
 
-import libvirt  # type: ignore[import-untyped]
 import pytest
 
 from halab.admission import admission
@@ -18,7 +18,7 @@ from halab.backend.hypervisor import Hypervisor
 from halab.components.model.identity import object_uuid
 from halab.components.model.topology import derive
 from halab.components.variant import load
-from halab.embedded.providers.libvirt.host import define
+from halab.embedded.providers.libvirt.host import api, define
 from halab.errors import RefusedError
 from halab.stack.workspace import Workspace
 from tests.backends import backend_of
@@ -35,8 +35,8 @@ def host() -> Iterator[Hypervisor]:
 
 
 @pytest.fixture
-def connection(host: Hypervisor) -> Iterator[libvirt.virConnect]:
-    found = libvirt.open(host.uri)
+def connection(host: Hypervisor) -> Iterator[Any]:
+    found = api().open(host.uri)
     yield found
     for network in found.listAllNetworks():
         if network.isActive():
@@ -57,7 +57,7 @@ def mine(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Workspace:
     return Workspace(ROOT, derive(replace(load(ROOT, "collapsed"), name="mine")), tmp_path)
 
 
-def define_network(connection: libvirt.virConnect, name: str, bridge: str, rest: str) -> libvirt.virNetwork:
+def define_network(connection: Any, name: str, bridge: str, rest: str) -> Any:
     text = f"<network><name>{name}</name><bridge name='{bridge}'/><dns enable='no'/>{rest}</network>"
     return connection.networkDefineXML(text)
 
@@ -66,14 +66,12 @@ def clashes(workspace: Workspace, host: Hypervisor) -> tuple[str, ...]:
     return tuple(map(str, admission.look(workspace, backend_of(workspace, host.uri)).clashes))
 
 
-def test_on_an_empty_libvirt_nothing_is_in_the_way(
-    mine: Workspace, host: Hypervisor, connection: libvirt.virConnect
-) -> None:
+def test_on_an_empty_libvirt_nothing_is_in_the_way(mine: Workspace, host: Hypervisor, connection: Any) -> None:
     assert clashes(mine, host) == ()
 
 
 def test_a_network_of_libvirt_s_own_is_in_the_way_also_while_it_is_off(
-    mine: Workspace, host: Hypervisor, connection: libvirt.virConnect
+    mine: Workspace, host: Hypervisor, connection: Any
 ) -> None:
     cloud = mine.topology.cloud
     define_network(connection, "lab", "virbr77", f"<ip address='{cloud.cidr[9]}' prefix='28'/>")
@@ -82,16 +80,14 @@ def test_a_network_of_libvirt_s_own_is_in_the_way_also_while_it_is_off(
     assert line.endswith("of libvirt's network lab")
 
 
-def test_a_bridge_of_the_stack_s_name_is_in_the_way(
-    mine: Workspace, host: Hypervisor, connection: libvirt.virConnect
-) -> None:
+def test_a_bridge_of_the_stack_s_name_is_in_the_way(mine: Workspace, host: Hypervisor, connection: Any) -> None:
     define_network(connection, "lab", mine.topology.outer.bridge, "<ip address='192.168.99.1' prefix='24'/>")
     (line,) = clashes(mine, host)
     assert f"its bridge {mine.topology.outer.bridge} is that of 192.168.99.0/24 of libvirt's network lab" in line
 
 
 def test_a_stranger_of_the_stack_s_names_is_in_the_way_and_named(
-    mine: Workspace, host: Hypervisor, connection: libvirt.virConnect
+    mine: Workspace, host: Hypervisor, connection: Any
 ) -> None:
     define(
         connection,
@@ -103,7 +99,7 @@ def test_a_stranger_of_the_stack_s_names_is_in_the_way_and_named(
 
 
 def test_the_stack_s_own_are_in_the_way_only_while_their_state_is_lost(
-    mine: Workspace, host: Hypervisor, connection: libvirt.virConnect
+    mine: Workspace, host: Hypervisor, connection: Any
 ) -> None:
     cloud = mine.topology.cloud
     owner = "<metadata><halab:owner xmlns:halab='urn:halab:owner' stack='mine'/></metadata>"
@@ -124,7 +120,7 @@ def test_the_stack_s_own_are_in_the_way_only_while_their_state_is_lost(
 
 
 def test_another_stack_that_is_up_there_is_in_the_way_and_told_once(
-    mine: Workspace, host: Hypervisor, connection: libvirt.virConnect
+    mine: Workspace, host: Hypervisor, connection: Any
 ) -> None:
     other = Workspace(ROOT, derive(replace(load(ROOT, "collapsed"), name="other")), mine.state)
     described = (ROOT / "stacks" / "Pulumi.collapsed.yaml").read_text()
@@ -143,7 +139,7 @@ def test_where_no_libvirt_answers_nothing_can_come_up(mine: Workspace) -> None:
 
 
 def test_an_up_that_meets_a_network_is_refused_at_once_with_one_that_is_free(
-    host: Hypervisor, connection: libvirt.virConnect, tmp_path: Path
+    host: Hypervisor, connection: Any, tmp_path: Path
 ) -> None:
     """The command itself, whose stack file names the libvirt."""
     project = tmp_path / "project"

@@ -39,7 +39,6 @@ def test_a_bench_prints_and_keeps_the_same_figures_with_the_machine_they_were_ta
 
 
 def test_cpu_seconds_of_domains_come_from_libvirt_by_name() -> None:
-    pytest.importorskip("libvirt")
     first = libvirt.cpu_seconds("test:///default", ["test", "other"])
     assert first is not None
     assert first.keys() == {"test"}
@@ -51,7 +50,6 @@ def test_cpu_seconds_of_domains_come_from_libvirt_by_name() -> None:
 
 @pytest.mark.parametrize("uri", ["qemu+ssh://root@lab.invalid/system", "qemu+unix:///system?socket=/nowhere/sock"])
 def test_cpu_seconds_of_another_host_or_of_a_libvirt_that_does_not_answer_are_unknown(uri: str) -> None:
-    pytest.importorskip("libvirt")
     assert libvirt.cpu_seconds(uri, ["test"]) is None
 
 

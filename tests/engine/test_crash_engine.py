@@ -13,10 +13,10 @@ import signal
 import time
 from contextlib import suppress
 
-import libvirt  # type: ignore[import-untyped]
 import pytest
 
 from halab.backend.hypervisor import Hypervisor
+from halab.embedded.providers.libvirt.host import api
 from halab.host.waiting import wait_for
 from tests.engine import inventory
 from tests.engine.crash_world import MACHINES, POOL
@@ -103,7 +103,7 @@ def test_a_libvirtd_that_is_killed_while_it_starts_a_network_leaves_no_bridge_in
 def test_only_what_was_removed_behind_our_back_is_made_again(world: World) -> None:
     world.good("up", running="a")
     before, disks = inventory.real(world.hypervisor), world.hypervisor.paths.pool / POOL
-    connection = libvirt.open(world.hypervisor.uri)
+    connection = api().open(world.hypervisor.uri)
     connection.lookupByName("b").undefine()
     connection.close()
     kept = (disks / "b.qcow2").stat().st_ino
@@ -122,11 +122,11 @@ def test_only_what_was_removed_behind_our_back_is_made_again(world: World) -> No
 def test_a_vm_that_stands_still_is_resumed_and_one_whose_seed_is_junk_is_another(world: World) -> None:
     world.good("up", running="a")
     before = inventory.real(world.hypervisor)
-    connection = libvirt.open(world.hypervisor.uri)
+    connection = api().open(world.hypervisor.uri)
     # as qemu does when the file system under a disk is full
     connection.lookupByName("a").suspend()
     assert made(world.good("refresh", "up", running="a")) == {"a-domain": "update"}
-    assert connection.lookupByName("a").state()[0] == libvirt.VIR_DOMAIN_RUNNING
+    assert connection.lookupByName("a").state()[0] == api().VIR_DOMAIN_RUNNING
     connection.close()
     os.truncate(world.hypervisor.paths.pool / POOL / "b-seed.iso", 5000)
     parts = ("b-seed", "b-root", "b-domain", "b-inside", "b-member")

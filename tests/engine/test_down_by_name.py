@@ -7,9 +7,9 @@ from collections.abc import Callable, Iterator
 from contextlib import closing
 from dataclasses import replace
 from pathlib import Path
+from typing import Any
 from uuid import uuid4
 
-import libvirt  # type: ignore[import-untyped]
 import pytest
 
 from halab.backend import objects
@@ -21,6 +21,7 @@ from halab.components.variant import load
 from halab.embedded.engine.state import STACK_TYPE, Resource
 from halab.embedded.engine.storage.checkpoint import Sealer, Store
 from halab.embedded.engine.storage.cipher import Cipher
+from halab.embedded.providers.libvirt.host import api
 from halab.embedded.providers.libvirt.host import define as define_domain
 from halab.embedded.providers.libvirt.seed import seed_iso
 from halab.snapshot.storage import disks
@@ -55,7 +56,7 @@ def define(workspace: Workspace, uri: str, mark: str) -> str:
     node = topology.nodes[0]
     uuids = [object_uuid(cloud_id, name) for name in (node.domain, topology.cloud.name)]
     of_domain, of_network, of_pool = (*uuids, cloud_id) if cloud_id else (node.uuid, uuid4(), uuid4())
-    connection = libvirt.open(uri)
+    connection = api().open(uri)
     define_domain(
         connection,
         f"<domain type='qemu'><name>{node.domain}</name><uuid>{of_domain}</uuid>{mark}"
@@ -77,7 +78,7 @@ def define(workspace: Workspace, uri: str, mark: str) -> str:
     return str(of_pool)
 
 
-def volume(connection: libvirt.virConnect, pool: str, name: str) -> None:
+def volume(connection: Any, pool: str, name: str) -> None:
     text = f"<volume><name>{name}</name><capacity unit='MiB'>1</capacity></volume>"
     connection.storagePoolLookupByName(pool).createXML(text)
 
@@ -103,7 +104,7 @@ def test_only_what_carries_this_stack_s_names_is_removed(hypervisor: Hypervisor)
 @pytest.mark.parametrize(("mark", "seen"), [("", "without halab's mark"), (owner("theirs"), "of stack theirs")])
 def test_what_has_the_names_and_another_s_mark_is_left_and_named(hypervisor: Hypervisor, mark: str, seen: str) -> None:
     mine = workspace_of("mine", hypervisor)
-    topology, connection = mine.topology, libvirt.open(hypervisor.uri)
+    topology, connection = mine.topology, api().open(hypervisor.uri)
     define_domain(
         connection,
         f"<domain type='qemu'><name>{topology.nodes[0].domain}</name>{mark}<memory unit='MiB'>16</memory>"
@@ -128,7 +129,7 @@ def test_what_has_the_names_and_another_s_mark_is_left_and_named(hypervisor: Hyp
 
 def test_a_network_that_an_old_libvirt_kept_without_its_mark_is_known_by_its_bridge(hypervisor: Hypervisor) -> None:
     mine = workspace_of("mine", hypervisor)
-    connection = libvirt.open(hypervisor.uri)
+    connection = api().open(hypervisor.uri)
     network = mine.topology.cloud
     uuid = object_uuid(Keys.create(mine.stack, mine.state).secrets.cloud_id, network.name)
     connection.networkDefineXML(
@@ -143,7 +144,7 @@ def test_a_network_that_an_old_libvirt_kept_without_its_mark_is_known_by_its_bri
 def test_a_file_that_somebody_put_into_the_stack_s_pool_stays_with_the_pool(hypervisor: Hypervisor) -> None:
     mine = workspace_of("mine", hypervisor)
     define(mine, hypervisor.uri, owner("mine"))
-    connection = libvirt.open(hypervisor.uri)
+    connection = api().open(hypervisor.uri)
     volume(connection, mine.topology.prefix, "thesis.qcow2")
     connection.close()
     (problem,) = objects.remove(hypervisor.uri, named(mine, hypervisor))
@@ -156,7 +157,7 @@ def test_a_file_that_somebody_put_into_the_stack_s_pool_stays_with_the_pool(hype
 def test_a_down_without_a_state_leaves_what_is_another_s_and_says_so(hypervisor: Hypervisor) -> None:
     mine = workspace_of("mine", hypervisor)
     define(mine, hypervisor.uri, owner("mine"))
-    connection = libvirt.open(hypervisor.uri)
+    connection = api().open(hypervisor.uri)
     theirs = mine.topology.nodes[1].domain
     define_domain(
         connection,
@@ -293,7 +294,7 @@ def test_an_older_cloud_is_known_by_its_state_or_by_the_ssh_key_in_its_seeds(
     else:
         seed = hypervisor.paths.pool / "halab-mine/halab-mine-controller-1-seed.iso"
         seed.write_bytes(seed_iso({"userData": keys.secrets.ssh_public("client")}))
-        with closing(libvirt.open(hypervisor.uri)) as connection:
+        with closing(api().open(hypervisor.uri)) as connection:
             connection.storagePoolLookupByName("halab-mine").refresh()
     mine.note(hypervisor=hypervisor.uri)
     assert {one.stranger for one in named(mine, hypervisor)} == {""}

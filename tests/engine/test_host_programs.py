@@ -10,6 +10,7 @@ import subprocess
 import sys
 import tarfile
 import threading
+import time
 from collections.abc import Iterator
 from functools import partial
 from http.server import SimpleHTTPRequestHandler, ThreadingHTTPServer
@@ -17,12 +18,12 @@ from pathlib import Path
 
 import pytest
 
+from halab.children import which
 from halab.host import pins, probe, pulumi_cli
-from halab.host.packages.install import find
 from tests.engine.ssh_server import until
 
 CHECKOUT = Path(__file__).parents[2]
-QEMU = find("qemu-system-x86_64")
+QEMU = which("qemu-system-x86_64")
 needs_qemu = pytest.mark.skipif(QEMU is None, reason="needs qemu-system-x86_64, which `halab doctor` installs")
 
 
@@ -117,6 +118,11 @@ def test_the_pulumi_cli_and_plugins_are_fetched_verified_and_installed(
     assert any("sha256 checksum matches" in line for line in said)
     assert any("plugin libvirt" in line and "sha1" in line for line in said)
     assert not (tmp_path / "escaped").exists()
+    program = pulumi_cli.home() / "bin/pulumi"
+    assert {program, *pulumi_cli.home().glob("plugins/*")} < set(pulumi_cli.fetched())
+    time.sleep(0.05)  # A file's times are as coarse as the kernel's tick.
+    program.write_text("a version that the user has installed since")
+    assert program not in pulumi_cli.fetched()
 
 
 @pytest.mark.skipif(shutil.which("pulumi", path="/usr/bin:/bin") is not None, reason="a Pulumi CLI is installed")

@@ -14,7 +14,6 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 from pathlib import Path
 
-import libvirt  # type: ignore[import-untyped]
 import pytest
 
 from halab import syscalls
@@ -28,8 +27,8 @@ from halab.backend.hypervisor import (
     Paths,
 )
 from halab.backend.hypervisor.daemons import answers
-from halab.embedded.providers.libvirt.host import define
-from halab.host.packages.install import exists
+from halab.children import which
+from halab.embedded.providers.libvirt.host import api, define
 from halab.host.processes import Process
 from halab.host.waiting import wait_for
 from tests.engine.private_libvirt import needs_libvirt
@@ -165,7 +164,7 @@ def test_domains_survive_a_stop(stack: Callable[[str], Hypervisor]) -> None:
     identity = with_vm(hypervisor).UUIDString()
     hypervisor.stop()
     hypervisor.start()
-    connection = libvirt.open(hypervisor.uri)
+    connection = api().open(hypervisor.uri)
     domain = connection.lookupByName("tiny")
     assert domain.UUIDString() == identity
     assert not domain.isActive()
@@ -183,7 +182,7 @@ def test_start_heals_what_was_killed_and_the_vm_runs_on(stack: Callable[[str], H
     assert running(hypervisor)
     assert one(hypervisor, "qemu:tiny").pid == qemu.pid
     assert len({process.netns for process in hypervisor.processes()}) == 1
-    connection = libvirt.open(hypervisor.uri)
+    connection = api().open(hypervisor.uri)
     assert connection.lookupByName("tiny").isActive()
     assert connection.networkLookupByName("lab").isActive()
     assert hypervisor.remove() == []
@@ -199,7 +198,7 @@ def test_start_heals_after_everything_was_killed(stack: Callable[[str], Hypervis
     assert hypervisor.processes() == []
     hypervisor.start()
     assert not list((hypervisor.paths.run / "libvirt" / "qemu").glob("*.xml"))
-    connection = libvirt.open(hypervisor.uri)
+    connection = api().open(hypervisor.uri)
     again = connection.lookupByName("tiny")
     assert not again.isActive()
     assert connection.networkLookupByName("lab").isActive()
@@ -273,7 +272,7 @@ def test_two_stacks_live_side_by_side_with_the_same_names_and_addresses(stack: C
     assert one(left, "qemu:tiny").netns != one(right, "qemu:tiny").netns
     assert left.remove() == []
     assert running(right)
-    connection = libvirt.open(right.uri)
+    connection = api().open(right.uri)
     assert connection.lookupByName("tiny").isActive()
 
 
@@ -324,7 +323,7 @@ def test_a_stack_that_does_not_run_cannot_be_entered(stack: Callable[[str], Hype
         stack("absent").enter_thread()
 
 
-@pytest.mark.skipif(not exists("fence_xvm"), reason="needs fence_xvm, which `halab doctor --test` installs")
+@pytest.mark.skipif(not which("fence_xvm"), reason="needs fence_xvm, which ./halab test brings")
 def test_a_stack_fences_its_own_vm_only_with_its_own_key_and_only_for_whom_it_may(
     stack: Callable[[str], Hypervisor], tmp_path: Path
 ) -> None:
@@ -363,7 +362,7 @@ def test_a_stack_fences_its_own_vm_only_with_its_own_key_and_only_for_whom_it_ma
     assert hypervisor.remove() == []
 
 
-@pytest.mark.skipif(not exists("fence_xvm"), reason="needs fence_xvm, which `halab doctor --test` installs")
+@pytest.mark.skipif(not which("fence_xvm"), reason="needs fence_xvm, which ./halab test brings")
 def test_a_fence_daemon_on_the_host_reaches_a_libvirtd_by_its_uri(
     stack: Callable[[str], Hypervisor], tmp_path: Path
 ) -> None:
@@ -399,7 +398,7 @@ def test_a_vm_with_a_disk_on_a_base_image_in_the_pool_may_write_it(stack: Callab
     overlay.chmod(0o600)
     disk = f"""<disk type='file' device='disk'><driver name='qemu' type='qcow2'/>
       <source file='{INSIDE_POOL / overlay.name}'/><target dev='vda' bus='virtio'/></disk>"""
-    connection = libvirt.open(hypervisor.uri)
+    connection = api().open(hypervisor.uri)
     connection.networkDefineXML(NETWORK).create()
     domain = define(connection, DOMAIN.replace("<devices>", "<devices>" + disk))
     domain.create()

@@ -10,6 +10,7 @@ import pytest
 
 from halab.image import ImageBuildError, build, spec
 from halab.image.build import _Builder
+from tests.learned import lend_tools
 
 pytestmark = [pytest.mark.thorough, pytest.mark.skipif(os.geteuid() != 0, reason="namespaces are made as root")]
 
@@ -42,7 +43,7 @@ def test_a_build_beside_many_open_files_tells_its_progress(tmp_path: Path, monke
 def test_a_killed_build_leaves_its_scratch_directory_only_until_the_next(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setenv("HALAB_CACHE", str(tmp_path))
+    monkeypatch.setenv("HALAB_CACHE", str(lend_tools(tmp_path)))
     monkeypatch.setattr(spec, "SOURCES", tmp_path / "none")
     layer = spec.Layer("some", "disk.sh")
     left = tmp_path / "work" / "tmpkilled" / "root"
@@ -55,7 +56,7 @@ def test_a_killed_build_leaves_its_scratch_directory_only_until_the_next(
 def test_the_layers_of_the_largest_image_do_not_wait_for_those_of_smaller_images(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setenv("HALAB_CACHE", str(tmp_path))
+    monkeypatch.setenv("HALAB_CACHE", str(lend_tools(tmp_path)))
     monkeypatch.setattr(os, "sched_getaffinity", lambda _: {0})
     begun: list[str] = []
     monkeypatch.setattr(_Builder, "_run", lambda self, name, *_: begun.append(name))

@@ -1,4 +1,4 @@
-"""libvirt's binding in a helper process. Here this Python runs the helper, against libvirt's driver for tests."""
+"""libvirt's binding in a helper process. The helper runs against libvirt's driver for tests."""
 
 from __future__ import annotations
 
@@ -7,20 +7,20 @@ from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-import libvirt
 import pytest
 
-from halab import children
+from halab import children, tools
 from halab.embedded.providers.libvirt.helper import Helper, Module
 from halab.host.waiting import wait_for
 from halab.provider import ProviderError
 
+pytestmark = pytest.mark.skipif(not tools.are_made(), reason="needs halab's tools")
 URI = "test:///default"
 
 
 @pytest.fixture
 def binding() -> Iterator[Module]:
-    helper = Helper(Path(sys.executable))
+    helper = Helper(tools.root() / tools.PYTHON)
     yield Module(helper, "libvirt")
     helper.process.kill()
     helper.process.wait()
@@ -29,7 +29,7 @@ def binding() -> Iterator[Module]:
 def test_objects_values_and_constants_are_those_of_the_binding(binding: Module) -> None:
     connection = binding.open(URI)
     (domain,) = connection.listAllDomains(binding.VIR_CONNECT_LIST_DOMAINS_ACTIVE)
-    assert (domain.name(), domain.state()[0]) == ("test", libvirt.VIR_DOMAIN_RUNNING)
+    assert (domain.name(), domain.state()[0]) == ("test", 1)
     assert connection.domainListGetStats([domain], flags=0)[0][0].name() == "test"
     pool = connection.listAllStoragePools()[0]
     assert pool.createXML("<volume><name>disk</name><capacity>1</capacity></volume>").key().endswith("/disk")
@@ -39,7 +39,7 @@ def test_an_error_has_libvirts_code_and_words(binding: Module) -> None:
     connection = binding.open(URI)
     with pytest.raises(binding.libvirtError, match="Domain not found") as raised:
         connection.lookupByName("absent")
-    assert raised.value.get_error_code() == libvirt.VIR_ERR_NO_DOMAIN
+    assert raised.value.get_error_code() == binding.VIR_ERR_NO_DOMAIN == 42
     assert raised.value.get_error_message() == str(raised.value)
     with pytest.raises(TypeError):
         connection.lookupByName()

@@ -18,7 +18,7 @@ from halab.embedded.providers.libvirt.domain import change_seed
 from halab.embedded.providers.libvirt.host import api, define
 from halab.provider import UNKNOWN, Created, DiffKind, Props, ProviderError, Secret
 from tests.engine.private_libvirt import needs_libvirt
-from tests.engine.support.libvirt_provider import DOMAIN, NETWORK, POOL, SEED, VOLUME, Driver, libvirt
+from tests.engine.support.libvirt_provider import DOMAIN, NETWORK, POOL, SEED, VOLUME, Driver
 
 # The rules
 
@@ -260,13 +260,13 @@ def test_a_stylesheet_changes_what_is_defined(fake: Driver) -> None:
 
 
 def test_a_seed_is_inserted_again_if_a_booting_guest_has_closed_the_tray() -> None:
-    closed = libvirt.libvirtError("unable to execute QEMU command: Tray of the device is not open")
+    closed = api().libvirtError("unable to execute QEMU command: Tray of the device is not open")
     domain = Mock(updateDeviceFlags=Mock(side_effect=[closed, 0]))
     change_seed(domain, "/seed.iso")
     assert domain.updateDeviceFlags.call_count == 2
-    for error, attempts in ((closed, 3), (libvirt.libvirtError("Permission denied"), 1)):
+    for error, attempts in ((closed, 3), (api().libvirtError("Permission denied"), 1)):
         domain = Mock(updateDeviceFlags=Mock(side_effect=error))
-        with pytest.raises(libvirt.libvirtError):
+        with pytest.raises(api().libvirtError):
             change_seed(domain, "/seed.iso")
         assert domain.updateDeviceFlags.call_count == attempts
 
@@ -328,7 +328,7 @@ def test_a_machine_is_built_read_changed_and_removed(
     subprocess.run(["cmp", disk, chain / "base.qcow2"], check=True)
     assert (chain / "seed.iso").stat().st_mode & 0o777 == 0o600
 
-    connection = libvirt.open(host.uri)
+    connection = api().open(host.uri)
     connection.lookupByName("d").destroy()
     off = qemu.read(DOMAIN, domain)
     assert off is not None

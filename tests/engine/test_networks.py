@@ -12,16 +12,16 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
-import libvirt  # type: ignore[import-untyped]
 import pytest
 
 from halab.backend.hypervisor import FenceConfig, FenceGroup, Hypervisor
 from halab.backend.network import repair
+from halab.children import which
 from halab.components.model.topology import derive
 from halab.components.variant import load
+from halab.embedded.providers.libvirt.host import api
 from halab.errors import HalabError, RefusedError
 from halab.host.files import write_json
-from halab.host.packages.install import exists
 from halab.host.waiting import wait_for
 from halab.stack import hypervisors
 from halab.stack.workspace import Workspace
@@ -99,8 +99,8 @@ def restore(world: World) -> dict[str, str]:
 
 
 def network_xml(world: World) -> str:
-    connection = libvirt.open(world.hypervisor.uri)
-    text: str = connection.networkLookupByName("n").XMLDesc(libvirt.VIR_NETWORK_XML_INACTIVE)
+    connection = api().open(world.hypervisor.uri)
+    text: str = connection.networkLookupByName("n").XMLDesc(api().VIR_NETWORK_XML_INACTIVE)
     autostart = connection.networkLookupByName("n").autostart()
     connection.close()
     # libvirt gives a bridge another address when it is defined anew
@@ -143,7 +143,7 @@ def test_a_down_leaves_nothing_of_a_network_whatever_became_of_it(
 def test_another_s_network_of_the_name_is_refused_with_what_to_do_and_left_alone(world: World) -> None:
     world.good("up", running="a")
     removed(world)
-    connection = libvirt.open(world.hypervisor.uri)
+    connection = api().open(world.hypervisor.uri)
     theirs = connection.networkDefineXML("<network><name>n</name><bridge name='hlcrash9'/></network>")
     with pytest.raises(RefusedError, match=r"net-destroy n; .*net-undefine n; then ./halab up") as refused:
         restore(world)
@@ -167,7 +167,7 @@ def test_where_bridges_are_out_of_reach_it_is_said_what_puts_the_vms_on_the_netw
     world.good("destroy")
 
 
-@pytest.mark.skipif(not exists("fence_xvm"), reason="needs fence_xvm, which `halab doctor --test` installs")
+@pytest.mark.skipif(not which("fence_xvm"), reason="needs fence_xvm, which ./halab test brings")
 def test_fencing_hears_the_nodes_again_on_a_bridge_that_was_made_anew() -> None:
     with tempfile.TemporaryDirectory(prefix="hn") as folder:
         workspace = Workspace(ROOT, derive(load(ROOT, "collapsed")), Path(folder))

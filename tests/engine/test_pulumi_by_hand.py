@@ -13,17 +13,16 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-import libvirt  # type: ignore[import-untyped]
 import pytest
 
 from halab.backend.hypervisor import Hypervisor
-from halab.embedded.providers.libvirt.host import define
+from halab.embedded.providers.libvirt.host import api, define
 from halab.project import cache_root
 from tests.engine.cli import build, home
 from tests.engine.noted_stack import ROOT, Stack
 from tests.engine.notes import NOTES
 from tests.engine.private_libvirt import libvirtd, needs_libvirt
-from tests.learned import hand_on
+from tests.learned import hand_on, lend_tools
 
 pytestmark = [pytest.mark.early(4), *build.needed(), pytest.mark.timeout(1800)]
 #: The program of each release, of which users have copies. The other tests run today's.
@@ -85,7 +84,7 @@ class Hand:
             "PYTHONPATH": f"{ROOT}:{ROOT / 'src'}",
             "HALAB_PROJECT": str(self.stack.project),
             "HALAB_STATE": str(folder / "state"),
-            "HALAB_CACHE": str(folder / "cache"),
+            "HALAB_CACHE": str(lend_tools(folder / "cache")),
             NOTES: str(self.stack.notes.file),
         }
 
@@ -169,11 +168,11 @@ def test_what_an_up_lacks_is_one_line(installed: Path, folder: Path, host: Hyper
     assert not (folder / "cache/layers").exists()
 
 
-def vm(hand: Hand) -> libvirt.virDomain:
+def vm(hand: Hand) -> Any:
     """One of the cloud's VMs, off."""
     owner = "<metadata><halab:owner xmlns:halab='urn:halab:owner' stack='collapsed'/></metadata>"
     return define(
-        libvirt.open(hand.libvirt),
+        api().open(hand.libvirt),
         f"<domain type='qemu'><name>{hand.stack.topology.nodes[0].domain}</name><memory unit='MiB'>16</memory>{owner}"
         "<os><type arch='x86_64' machine='pc'>hvm</type></os></domain>",
     )

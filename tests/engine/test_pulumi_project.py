@@ -23,6 +23,7 @@ from tests import snippets
 from tests.engine.cli import build, home
 from tests.engine.noted_stack import ROOT
 from tests.engine.notes import NOTES
+from tests.learned import lend_tools
 
 pytestmark = [pytest.mark.early(5), *build.needed(), pytest.mark.timeout(900)]
 Run = Callable[..., str]
@@ -49,7 +50,7 @@ def run(installed: Path, state: Path, tmp_path: Path, monkeypatch: pytest.Monkey
         "PULUMI_CONFIG_PASSPHRASE": "a test's",
         "PULUMI_BACKEND_URL": f"file://{state}/pulumi",
         "HALAB_STATE": str(state),
-        "HALAB_CACHE": str(cache),
+        "HALAB_CACHE": str(lend_tools(cache)),
         "HALAB_LIBVIRT_URI": "test:///default",
         "HALAB_DOMAIN_TYPE": "qemu",
         NOTES: str(tmp_path / "notes"),

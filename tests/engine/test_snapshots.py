@@ -17,9 +17,8 @@ import threading
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
+from typing import Any
 
-import libvirt  # type: ignore[import-untyped]
-import libvirt_qemu  # type: ignore[import-untyped]
 import pytest
 
 from halab import Cloud
@@ -131,8 +130,8 @@ def test_ram_does_not_go_into_the_file_of_a_save_whose_libvirtd_died(tiny: Count
         # as it is left: qemu has the file, and by what libvirt noted last its number is still to be given
         opened = {"fdset-id": number, "opaque": "libvirt-outgoing-migrate-fd"}
         command = json.dumps({"execute": "add-fd", "arguments": opened})
-        with libvirt.open(tiny.hypervisor.uri) as connection:
-            libvirt_qemu.qemuMonitorCommandWithFiles(connection.lookupByName(name), command, [old.fileno()], 0)
+        monitor = ["virsh", "-c", tiny.hypervisor.uri, "qemu-monitor-command", "--pass-fds", str(old.fileno())]
+        subprocess.run([*monitor, name, command], pass_fds=[old.fileno()], check=True)
     kill_libvirtd(tiny)
     intent.note(tiny.workspace.paths, Intent("save", str(tiny.folder / "cut"), Phase.SAVING, {}))
     save(tiny, "after")
@@ -299,7 +298,7 @@ def test_ctrl_c_is_heeded_when_nothing_that_was_begun_on_a_vm_is_under_way_any_m
     ended: list[str] = []
     given_up = threading.Event()
 
-    def do(node: str, domain: libvirt.virDomain) -> None:
+    def do(node: str, domain: Any) -> None:
         if node == NODES[0]:
             os.kill(os.getpid(), signal.SIGINT)
         given_up.wait(0.5)

@@ -10,7 +10,6 @@ from contextlib import ExitStack
 from dataclasses import replace
 from pathlib import Path
 
-import libvirt  # type: ignore[import-untyped]
 import pytest
 
 from halab.admission import admission
@@ -21,7 +20,7 @@ from halab.backend.hypervisor.paths import EMBEDDED
 from halab.backend.machines import running
 from halab.components.model.topology import derive
 from halab.components.variant import load
-from halab.embedded.providers.libvirt.host import define
+from halab.embedded.providers.libvirt.host import api, define
 from halab.host import budget
 from halab.stack.record import now
 from halab.stack.workspace import Workspace
@@ -47,7 +46,7 @@ def stand(state: Path, name: str, running: int, cleanup: ExitStack) -> Workspace
         hypervisor = Hypervisor(name, state, kvm=False)
         cleanup.callback(hypervisor.remove)
         hypervisor.start()
-        connection = libvirt.open(hypervisor.uri)
+        connection = api().open(hypervisor.uri)
         for index, node in enumerate(workspace.topology.nodes[: running + 1]):
             domain = define(
                 connection,

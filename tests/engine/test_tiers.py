@@ -57,7 +57,7 @@ def _build(monkeypatch: pytest.MonkeyPatch) -> None:
     """Also spares these runs the start of workers that they do not need."""
     monkeypatch.setattr("halab.selftest.tiers._workers", lambda *_: [])
     monkeypatch.setattr(
-        "halab.selftest.tiers._in_background", lambda at, _: subprocess.Popen(["sh", "-c", BUILD], cwd=at)
+        "halab.selftest.tiers._in_background", lambda at, *_: subprocess.Popen(["sh", "-c", BUILD], cwd=at)
     )
 
 
@@ -170,9 +170,9 @@ def test_a_skipped_test_is_counted_in_the_last_line_and_fails_only_a_complete_le
         assert (lines[-1], ok) == ("8 passed, 0 failed, 2 skipped", passes)
 
 
-def test_a_level_says_what_it_installs_and_how_long_it_takes_and_two_levels_are_refused() -> None:
-    said = "\n".join(_level(Asked()).announcement(["haproxy", "corosync"]))
-    assert "installs: haproxy corosync" in said
+def test_a_level_says_what_it_builds_and_how_long_it_takes_and_two_levels_are_refused() -> None:
+    said = "\n".join(_level(Asked()).announcement())
+    assert "a Debian root for the tests, the four images" in said
     assert f"{levels.DEFAULT.minutes[1]} min with an empty cache" in said
     with pytest.raises(RefusedError, match="--fast and --all: take one level"):
         _level(Asked((levels.FAST, levels.ALL)))

@@ -120,7 +120,7 @@ def test_doctor_names_one_that_cannot_run_the_program_with_its_cure(
     with_a_package(venv)
     monkeypatch.setenv("HALAB_PROJECT", str(venv.parent))
     monkeypatch.setenv("HALAB_STATE", str(state))
-    monkeypatch.setattr("halab.admission.doctor.packages", lambda *_: None)
+    monkeypatch.setattr("halab.host.equipment.own_tools.ensure", lambda *_: None)
     monkeypatch.setattr("halab.host.doctor.examine", lambda _: [])
     code = run(["doctor", "--json", *options])
     (row,) = (row for row in json.loads(capsys.readouterr().out)["checks"] if row["name"] == "Pulumi's Python")

@@ -16,9 +16,8 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from halab import children, tools
-from halab.host.packages import apt
 from halab.project import cache_root
-from halab.tools.debian import tree
+from halab.tools.debian import hosts_apt, tree
 from halab.tools.debian.mirror import Mirror
 
 OS_RELEASE = """NAME="Rocky Linux"
@@ -40,8 +39,7 @@ _BOOT = f"mount -t tmpfs tmpfs /run && mkdir {HOME} && touch /run/booted && echo
 
 def mirror() -> str:
     """$HALAB_MIRROR, or else the mirror from which this machine takes Debian."""
-    of_debian = [source.uri for source in apt.read_sources() if source.suite in ("bookworm", "trixie")]
-    return os.environ.get("HALAB_MIRROR") or next(iter(of_debian), "")
+    return os.environ.get("HALAB_MIRROR") or next(iter(hosts_apt.mirrors()), "")
 
 
 def _disguise(unfinished: Path, _folder: Path) -> None:

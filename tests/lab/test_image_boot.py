@@ -10,8 +10,8 @@ from pathlib import Path
 
 import pytest
 
+from halab.children import which
 from halab.host import probe
-from halab.host.packages.install import find
 from halab.image import build, spec
 from tests.lab.plain_qemu import LIMIT, UUID, Guest
 
@@ -87,7 +87,7 @@ def test_the_machine_id_is_the_domains_and_survives_a_power_cut_as_all_else_does
 
 def test_the_guest_of_the_kvm_probe_reaches_userspace_with_the_kernel_of_an_image(tmp_path: Path) -> None:
     build([spec.disk("gateway")])
-    qemu = find("qemu-system-x86_64")
+    qemu = which("qemu-system-x86_64")
     assert qemu is not None
     (tmp_path / "initrd").write_bytes(probe.initrd())
     alive, seen, _ = probe._boot_kernel(qemu, probe.kernels()[0], tmp_path, "tcg", 250)

@@ -17,6 +17,8 @@ import pytest
 
 from halab.errors import RefusedError
 from halab.image import build, cache_root, spec
+from halab.tools.debian import hosts_apt
+from tests.learned import lend_tools
 
 pytestmark = [pytest.mark.long("api"), pytest.mark.skipif(os.geteuid() != 0, reason="namespaces are made as root")]
 SECOND = spec.Layer("second", "layer-install.sh", ("tree.sh",), {"PACKAGES": "procps"}, {"BELOW": spec.DEBIAN})
@@ -38,10 +40,12 @@ def mirrors(monkeypatch: pytest.MonkeyPatch) -> Iterator[Path]:
                 if file.name in debs and not file.exists():
                     file.parent.mkdir(parents=True, exist_ok=True)
                     file.hardlink_to(debs[file.name])
-        monkeypatch.setenv("HALAB_CACHE", f"{name}/cache")
+        monkeypatch.setenv("HALAB_CACHE", str(lend_tools(Path(name, "cache"))))
         Path(name, "apt.conf").write_text('Acquire::Check-Valid-Until "false";\n')
         monkeypatch.setenv("APT_CONFIG", f"{name}/apt.conf")
+        hosts_apt.settings.cache_clear()
         yield Path(name)
+        hosts_apt.settings.cache_clear()
 
 
 def built() -> Path:
@@ -75,6 +79,7 @@ def test_every_layer_goes_through_the_proxy_of_the_host_s_apt_and_keeps_nothing_
         threading.Thread(target=proxy.serve_forever, daemon=True).start()
         with (mirrors / "apt.conf").open("a") as options:
             options.write(f'Acquire::http::Proxy "http://me:hunter2@127.0.0.1:{proxy.server_port}";\n')
+        hosts_apt.settings.cache_clear()
         monkeypatch.setenv("HALAB_MIRROR", "http://mirror.invalid/debian")
         root = built()
         proxy.shutdown()

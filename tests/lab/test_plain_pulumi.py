@@ -24,6 +24,7 @@ from tests.engine.example_project import changes
 from tests.lab.cli import LIMIT, Cli
 from tests.lab.cloud import described, shipped, survives_the_vip_owner_s_loss
 from tests.lab.support.plain_pulumi import UP, pulumi
+from tests.learned import lend_tools
 
 pytestmark = [
     *build.needed(),
@@ -130,6 +131,7 @@ class TestCollapsed(FirstUpdates):
     def cloud() -> Iterator[Cli]:
         with tempfile.TemporaryDirectory(prefix="hl", dir=cache_root()) as cache:
             own_cache(Path(cache))
+            lend_tools(Path(cache))
             with initialized("collapsed", HALAB_CACHE=cache) as made:
                 yield made
 

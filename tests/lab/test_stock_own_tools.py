@@ -12,7 +12,7 @@ from typing import Any
 import pytest
 
 from halab import tools
-from halab.host.packages import own_tools
+from halab.host.equipment import own_tools
 from halab.image import build, spec
 from halab.project import cache_root
 from tests.foreign.host import OS_RELEASE, mirror

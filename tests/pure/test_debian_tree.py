@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from halab.tools.debian import SetupError, packages, signature, tree
+from halab.tools.debian import SetupError, hosts_apt, packages, signature, tree
 from halab.tools.debian.mirror import DEBIAN_KEYS, Mirror
 from tests.pure.support.debian_mirror import INDEX, Deb, keyring, publish, signed
 
@@ -143,6 +143,7 @@ def test_a_mirror_that_is_no_address_is_refused_without_its_password(
     monkeypatch: pytest.MonkeyPatch, value: str
 ) -> None:
     monkeypatch.setenv("HALAB_MIRROR", value)
+    monkeypatch.setattr(hosts_apt, "mirrors", list)
     with pytest.raises(SetupError, match=r"^HALAB_MIRROR: '.*like http://HOST/debian") as refusal:
-        Mirror.configured()
+        Mirror.configured("trixie")
     assert "hunter2" not in str(refusal.value)

@@ -21,8 +21,6 @@ from halab.components.variant import Role, Variant
 from halab.host import doctor as host
 from halab.host.doctor import Check, Verdict
 from halab.host.files import write_json
-from halab.host.packages.install import exists
-from halab.host.packages.requirements import Need, Release, Requirement
 from halab.image import cache, spec
 from halab.screen.text import duration
 from halab.stack.timing import History
@@ -87,15 +85,6 @@ def test_a_vm_wider_than_the_host_is_a_warning_that_names_the_key(collapsed: Top
     check = needs.processors(wide, cores=2, kind=NodeKind.KVM)
     assert (check.verdict, check.fix.split(":")[0]) == (Verdict.WARN, "set roles.compute.vcpus to 2 or fewer")
     assert needs.processors(wide, cores=4, kind=NodeKind.KVM).verdict is Verdict.OK
-
-
-def test_what_a_release_has_no_package_for_is_not_waited_for(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(host, "exists", lambda name: False)
-    lacking = {}
-    for release in Release:
-        monkeypatch.setattr(host, "release", lambda release=release: release)
-        lacking[release] = {one.name for one in host.lacks((Need.ALWAYS, Need.EMBEDDED, Need.EGRESS, Need.TEST))}
-    assert lacking[Release.DEBIAN_12] - lacking[Release.UBUNTU_2404] == {"chromium"}
 
 
 def test_an_image_that_is_not_built_says_how_long_building_took_the_last_time(
@@ -204,12 +193,3 @@ def test_a_bad_stack_file_is_rows_with_line_key_value_and_rule(
     assert "'collapsd'" in said
     assert "hunter2" not in said
     assert "4 mistakes; the host was not checked" in said
-
-
-def test_a_program_is_shown_with_the_version_of_its_package() -> None:
-    shell = Requirement("shell", "runs scripts", ("/bin/sh",), ("dash",))
-    assert host._requirement(shell, {"dash": "0.5"}).seen == "/bin/sh (0.5)"
-    assert host._requirement(shell, {}).seen == "/bin/sh"
-    if exists("dpkg-query"):
-        versions = host._versions([shell, Requirement("none", "", ("/none",), ("no-such-package",))])
-        assert versions.keys() == {"dash"}

@@ -16,8 +16,8 @@ from halab.errors import RefusedError
 from halab.fault import result
 from halab.overlay import bundles, note, wheels
 from halab.screen.progress import Reporter
-from halab.snapshot import host
 from halab.snapshot.key import key
+from halab.snapshot.manifest import Host
 from halab.up import replace
 from halab.up.options import UpOptions
 from tests.pure.support.own_files import PYPROJECT, loaded, put, wheel
@@ -95,7 +95,7 @@ def test_the_golden_key_follows_a_scripts_content_but_not_its_line_ends(tmp_path
             key(
                 loaded(tmp_path, script="s").timed(NodeKind.CONTAINERS).topology.stack,
                 {},
-                host.here("embedded", NodeKind.CONTAINERS),
+                Host("embedded", "lxc", "", ""),
             )
         )
     assert keys[0] == keys[1] != keys[2]

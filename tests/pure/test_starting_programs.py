@@ -68,8 +68,9 @@ def test_a_daemon_keeps_nothing_by_which_a_ci_service_would_find_and_end_it(monk
 
 
 def test_every_program_is_started_by_the_one_module_for_it_or_with_its_environment() -> None:
-    # The last two are programs themselves, which halab starts.
-    apart = [SOURCE / name for name in ("children.py", "host/firewall_trial.py", "verify/tempest/runner.py")]
+    # These are programs themselves, or parts of one, and cannot import that module.
+    programs = ("host/firewall_trial.py", "verify/tempest/runner.py", "tools/debian/hosts_apt.py")
+    apart = [SOURCE / name for name in ("children.py", *programs)]
     assert [line for file in sorted(SOURCE.rglob("*.py")) if file not in apart for line in begun(file)] == []
 
 

@@ -8,7 +8,6 @@ from pathlib import Path
 
 import pytest
 
-from halab import tools
 from halab.cli import options
 from halab.cli.app import run
 from halab.components.runtime import plugins
@@ -85,10 +84,7 @@ def test_a_cache_stays_while_a_node_of_another_state_needs_an_image(
     assert uninstall(capsys)["kept"] == {str(cache): f"{tmp_path}/other/node needs it"}
 
 
-def test_a_cache_stays_while_another_states_cloud_runs_on_its_tools(
-    project: Path, cache: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(tools, "in_use", lambda: True)
+def test_a_cache_stays_while_another_states_cloud_runs_on_its_tools(project: Path, cache: Path) -> None:
     assert footprint.find(project, state(), cache, ["the cloud theirs"])[-1].why_kept == "the cloud theirs needs it"
 
 

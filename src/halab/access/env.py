@@ -143,6 +143,6 @@ def _callers_environment(environment: Mapping[str, str]) -> dict[str, str]:
         cleaned.pop("PYTHONPATH", None)
     if callers_modules := cleaned.pop("HALAB_CALLERS_PYTHONPATH", ""):
         cleaned["PYTHONPATH"] = callers_modules
-    folders = [cleaned.get("PATH", os.defpath), str(Path(sys.executable).parent), *tools.search_path()]
-    cleaned["PATH"] = os.pathsep.join(folders)
+    folders = [Path(sys.executable).parent, tools.folder() / "bin", tools.folder() / "spare"]
+    cleaned["PATH"] = os.pathsep.join([cleaned.get("PATH", os.defpath), *map(str, folders)])
     return cleaned

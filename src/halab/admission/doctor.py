@@ -1,11 +1,10 @@
-"""Examine the host, and install what it lacks."""
+"""Examine the host, and set up halab's tools."""
 
 from __future__ import annotations
 
 import json
-import os
 import sys
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable
 from pathlib import Path
 
 from rich.console import Console, RenderableType
@@ -14,14 +13,13 @@ from rich.text import Text
 from halab import engines, tools
 from halab.admission import admission, hosts, needs, sharing, starved
 from halab.backend.interface import Backend
+from halab.backend.kinds import NodeKind
 from halab.debug import ignoring
 from halab.errors import DONE, REFUSED, RefusedError
 from halab.host import budget, pulumi_cli, virtualenv
 from halab.host import doctor as host
 from halab.host.doctor import Check, Demand, Verdict
-from halab.host.packages import install as installer
-from halab.host.packages import own_tools
-from halab.host.packages.requirements import Need
+from halab.host.equipment import own_tools
 from halab.provider import ProviderError
 from halab.screen import text
 from halab.screen.model import table
@@ -38,12 +36,14 @@ def run(workspace: Workspace, *, install: bool, yes: bool, as_json: bool) -> int
     console = text.console(error=as_json)
     has_fetched_cli = False
     if install or yes:
-        packages((Need.ALWAYS, Need.EMBEDDED, Need.EGRESS), workspace.state, yes, console)
+        own_tools.ensure(console.print)  # This changes only halab's cache, so nobody is asked.
         has_fetched_cli = _fetch_pulumi(yes, console)
-    about_host = host.examine(demand(_backend(workspace)))
-    danger = starved.check(workspace.topology)
-    about_stack = [*needs.rows(workspace), *_beside_others(workspace), *filter(None, [danger])]
-    about_stack += hosts.checks(workspace)
+    backend = _backend(workspace)
+    about_host = [*host.examine(demand(backend)), *host.optional_features(), *_containers(workspace)]
+    about_stack = needs.rows(workspace)
+    if tools.are_made() or backend.is_isolated:  # Asking a libvirtd would set the tools up.
+        about_stack += [*_beside_others(workspace), *hosts.checks(workspace)]
+    about_stack += filter(None, [starved.check(workspace.topology)])
     about_stack += _virtualenv(workspace.project, is_asked_for=install or yes)
     bad = host.failed([*about_host, *about_stack])
     if as_json:
@@ -62,6 +62,14 @@ def run(workspace: Workspace, *, install: bool, yes: bool, as_json: bool) -> int
     return REFUSED if bad else DONE
 
 
+def _containers(workspace: Workspace) -> list[Check]:
+    obstacle = NodeKind.CONTAINERS.obstacle(workspace.state)
+    if not obstacle:
+        return [Check("containers", Verdict.OK, "control groups, FUSE and their mounts")]
+    seen = f"{obstacle}; that rules out nodes in containers"
+    return [Check("containers", Verdict.WARN, seen, "none needed; nodes are VMs")]
+
+
 def _virtualenv(project: Path, *, is_asked_for: bool) -> list[Check]:
     """A row if the Pulumi CLI could not run the program. That fails a user who has asked for the CLI's set-up."""
     folder = virtualenv.of(project)
@@ -78,14 +86,13 @@ def _row(about: str, check: Check) -> dict[str, str]:
 
 
 def require(backend: Backend, install: bool, console: Console, *, is_first_up: bool) -> None:
-    """Print what is not as it should be; with `install`, say what is missing and install it.
+    """Print what is not as it should be; with `install`, first set up halab's tools.
 
     Raises RefusedError where the stack could not run.
     """
-    wanted = demand(backend)
     if install:
-        packages(wanted.needs, wanted.state, True, console)
-    checks = host.examine(wanted)
+        own_tools.ensure(console.print)
+    checks = host.examine(demand(backend))
     if is_first_up:
         for check in checks:
             # up itself says what its nodes are without KVM
@@ -114,18 +121,22 @@ def _beside_others(workspace: Workspace) -> list[Check]:
     bad = [Check("networks and names", Verdict.FAIL, clash.text, "./halab list") for clash in found.clashes]
     bad += [Check("room", Verdict.FAIL, line, "./halab prune, or up --overcommit") for line in found.shortages]
     shared = sharing.checks(backend, engines.choose("auto", workspace.project, backend.kind).name)
-    return [*shared, *(bad or [Check("other stacks", Verdict.OK, "there is no conflict")])]
+    return [
+        *shared,
+        *sharing.plugin_programs(backend),
+        *(bad or [Check("other stacks", Verdict.OK, "there is no conflict")]),
+    ]
 
 
 def demand(backend: Backend) -> Demand:
     """What the cloud asks of the host. Its disks count with what they are expected to grow to, not with their size."""
     topology = backend.topology.local
     images = 2 * len({node.image for node in topology.nodes})
-    egress = (Need.EGRESS,) if topology.stack.networks.egress else ()
     return Demand(
         memory=backend.kind.memory(topology),
         disk=images + budget.gib(backend.kind.writes(topology)),
-        needs=(*backend.host_needs, *egress),
+        is_embedded=backend.is_isolated,
+        qemu=backend.qemu(),
         state=backend.paths.state,
         disks=backend.pool_folder.parent,
     )
@@ -144,28 +155,6 @@ def _backend(workspace: Workspace) -> Backend:
     with ignoring(RefusedError):
         return hypervisors.expected(workspace)
     return hypervisors.recorded(workspace)
-
-
-def packages(needs: Sequence[Need], state: Path, yes: bool, console: Console) -> None:
-    """Install what is missing for these needs, after asking unless `yes`. The log goes into the folder `state`.
-
-    Does nothing except as root, and nothing on an unknown relative of Debian. Raises HalabError.
-    """
-    if tools.in_use():
-        if os.geteuid() == 0:
-            own_tools.ensure(console.print)  # This changes only halab's cache, so nobody is asked.
-        return
-    lacking = host.lacks(needs)
-    release = host.release()
-    if not lacking or release is None or os.geteuid() != 0:
-        return
-    log = state / "log" / "install.log"
-    lines = installer.plan(lacking, release, log)
-    console.print("this host lacks packages:")
-    for line in lines:
-        console.print(f"  {line}")
-    if _agreed("install these?", yes):
-        installer.install(lacking, release, log, console.print)
 
 
 def _fetch_pulumi(yes: bool, console: Console) -> bool:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import shlex
-import shutil
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
@@ -221,8 +220,6 @@ def _bmcs(topology: Topology) -> list[Check]:
         except ValueError as error:
             key = f"hypervisor.hosts.{host.name}.bmc.password_file"
             return Check(name, Verdict.FAIL, f"{key}: {host.bmc.password_file!r}: {error}", "correct the file")
-        if shutil.which("ipmitool") is None:
-            return Check(name, Verdict.FAIL, "this machine lacks ipmitool", "apt-get install ipmitool")
         try:
             return Check(name, Verdict.OK, f"{host.bmc.address}: the power is {ipmi.power(host.bmc, 'status')}")
         except HalabError as error:

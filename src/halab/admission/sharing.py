@@ -5,12 +5,13 @@ A stack on the embedded hypervisor has each of its own.
 
 from __future__ import annotations
 
+import shutil
 import socket
 from collections.abc import Iterator
 from pathlib import Path
 from urllib.parse import urlsplit
 
-from halab import debug
+from halab import debug, tools
 from halab.backend.hypervisor.fence import MULTICAST
 from halab.backend.interface import Backend
 from halab.components.cluster import fencing
@@ -60,6 +61,15 @@ def plugin_logins(topology: Topology) -> Iterator[Check]:
         if (url := urlsplit(host.uri)).scheme == "qemu+ssh" and (url.port or not url.username):
             seen = f"{host.uri}: Pulumi's libvirt plugin needs a URI with a user and without a port"
             yield Check(f"login to {host.name}", Verdict.FAIL, seen, "change it, or use ./halab up --engine embedded")
+
+
+def plugin_programs(backend: Backend) -> Iterator[Check]:
+    """pulumi-libvirt runs two programs. Under plain `pulumi up` it has the user's PATH, without halab's tools."""
+    lacking = [program for program in ("mkisofs", "xsltproc") if shutil.which(program) is None]
+    if lacking and not backend.is_isolated:
+        seen = f"Pulumi's libvirt plugin needs {' and '.join(lacking)} on the PATH of pulumi"
+        fix = f'install genisoimage and xsltproc, or: export PATH="$PATH:{tools.folder() / "bin"}"'
+        yield Check("plain pulumi up", Verdict.WARN, seen, fix)
 
 
 def require(backend: Backend, engine: str) -> None:

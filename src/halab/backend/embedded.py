@@ -8,7 +8,7 @@ from pathlib import Path
 
 from halab.backend import objects, traces
 from halab.backend.deployed import Deployed
-from halab.backend.hypervisor import Fence, Hypervisor
+from halab.backend.hypervisor import Fence, Hypervisor, programs
 from halab.backend.hypervisor.paths import EMBEDDED
 from halab.backend.interface import Backend
 from halab.backend.kinds import NodeKind
@@ -20,7 +20,6 @@ from halab.backend.teardown import Remains, Teardown
 from halab.components.model.topology import Node
 from halab.components.variant import Service
 from halab.errors import RefusedError
-from halab.host.packages.requirements import Need
 from halab.host.probe import virt_type
 
 #: How the hypervisor's lines about libvirt's objects begin.
@@ -30,7 +29,6 @@ _OBJECT_LINES = ("domain", "network /", "pool", "volume")
 class Embedded(Backend):
     family = EMBEDDED
     is_isolated = True
-    host_needs = (Need.ALWAYS, Need.EMBEDDED)
 
     @property
     def uri(self) -> str:
@@ -66,6 +64,9 @@ class Embedded(Backend):
 
     def open_network(self) -> CloudNamespace:
         return CloudNamespace(self._hypervisor.holder())
+
+    def qemu(self) -> Path:
+        return programs.emulator(self.paths)
 
     def command_prefix(self) -> Sequence[str]:
         return self._hypervisor.inside()
@@ -115,6 +116,8 @@ class Embedded(Backend):
         return Remains(tuple(left), namesakes)
 
     def apparmor_profiles(self, owner: Owner) -> traces.Traces:
+        if programs.are_own(self.paths):  # They are in the stack's own namespace, and go with that.
+            return traces.Traces()
         if self.paths.unconfined.exists():  # The profiles with its nodes' UUIDs are the original's.
             return traces.Traces()
         return traces.find(self.topology, self._node_logs, owner).without_logs()

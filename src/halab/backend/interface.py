@@ -23,7 +23,6 @@ from halab.backend.power import Power
 from halab.backend.teardown import Remains, Teardown
 from halab.backend.traces import Traces
 from halab.components.model.topology import Node, Topology
-from halab.host.packages.requirements import Need
 
 
 @dataclass(frozen=True)
@@ -41,8 +40,6 @@ class Backend(ABC):
     #: Whether the cloud has a libvirtd and a network namespace to itself. Its addresses then clash with no other
     #: cloud's, but only root and halab's own providers can reach it.
     is_isolated: ClassVar[bool]
-    #: The groups of packages that it needs on this host.
-    host_needs: ClassVar[tuple[Need, ...]]
 
     @property
     @abstractmethod
@@ -106,6 +103,10 @@ class Backend(ABC):
         """Within the block, the calling thread reaches the cloud's addresses."""
         with closing(self.open_network()) as namespace, namespace.entered():
             yield
+
+    @abstractmethod
+    def qemu(self) -> Path:
+        """The QEMU that runs the cloud's VMs on this machine. It need not exist."""
 
     @abstractmethod
     def command_prefix(self) -> Sequence[str]:

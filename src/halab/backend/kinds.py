@@ -9,19 +9,16 @@ from dataclasses import replace
 from enum import StrEnum
 from pathlib import Path
 
-from halab import children
 from halab.backend.hypervisor import container
 from halab.backend.images import Disks, ImageFormat, RootTrees
 from halab.components.model.topology import Node, Topology, derive
 from halab.components.variant import Stack, vcpus
 from halab.components.variant.timers import Profile
-from halab.errors import RefusedError
 from halab.host import budget
 from halab.host.capacity import existing
+from halab.host.equipment import qemu
 from halab.host.probe import Probe, virt_type
 from halab.image import cache
-
-_QEMU = "qemu-system-x86_64"
 
 
 class NodeKind(StrEnum):
@@ -128,26 +125,18 @@ class NodeKind(StrEnum):
             return "" if probe.kvm else probe.seen
         return ""
 
-    def virtual_hardware(self) -> tuple[str, str]:
+    def virtual_hardware(self, emulator: Path) -> tuple[str, str]:
         """The version of QEMU and the processor that such nodes see here, on which their saved RAM depends.
 
-        Each is "" where it is the same on every host. Raises RefusedError if QEMU is needed and missing.
+        Each is "" where it is the same on every host. `emulator` is their QEMU.
         """
         if self is NodeKind.CONTAINERS:
             return "", ""
         processor = _processor(Path("/proc/cpuinfo").read_text()) if self is NodeKind.KVM else ""
-        return _qemu_version(), processor
+        return qemu.version(emulator) or "unknown", processor
 
 
 _WORDS = {NodeKind.KVM: "VMs on KVM", NodeKind.CONTAINERS: "containers", NodeKind.EMULATED: "emulated VMs"}
-
-
-def _qemu_version() -> str:
-    try:
-        lines = children.ask([_QEMU, "--version"]).stdout.splitlines()
-    except FileNotFoundError:
-        raise RefusedError(f"{_QEMU} is not installed; run ./halab doctor") from None
-    return lines[0].removeprefix("QEMU emulator version ") if lines else "unknown"
 
 
 def _processor(cpuinfo: str) -> str:

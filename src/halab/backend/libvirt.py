@@ -8,6 +8,7 @@ from contextlib import closing, contextmanager
 from urllib.parse import urlsplit
 
 from halab import children, debug
+from halab.embedded.providers.libvirt.helper import LibvirtError
 from halab.embedded.providers.libvirt.host import Host, api, find, said
 from halab.embedded.providers.libvirt.ssh import dialled
 from halab.errors import again
@@ -24,7 +25,7 @@ def opened(uri: str, action: str = "") -> Iterator[Host]:
     try:
         with closing(Host(uri)) as host:
             yield host
-    except api().libvirtError as error:
+    except LibvirtError as error:
         subject = action or f"libvirt at {uri}"
         raise ProviderError(f"{subject}: {said(error)}; {again(said(error))}") from error
 

@@ -6,9 +6,8 @@ import os
 from dataclasses import dataclass
 from typing import Protocol
 
-from halab import tools
 from halab.backend.embedded import Embedded
-from halab.backend.hypervisor import Paths, container
+from halab.backend.hypervisor import Paths
 from halab.backend.hypervisor.paths import EMBEDDED
 from halab.backend.interface import Backend
 from halab.backend.kinds import NodeKind
@@ -18,6 +17,7 @@ from halab.components.model.topology import Topology
 from halab.components.variant.hosts import SYSTEM
 from halab.errors import FixableError, RefusedError
 from halab.host.probe import last_answer, virt_type
+from halab.tools import selinux
 
 
 class Situation(Protocol):
@@ -75,7 +75,7 @@ def choose(situation: Situation, *, own_providers: bool = True, boot_probe: bool
 
 
 def expect(situation: Situation, *, own_providers: bool = True) -> Choice:
-    """What `choose` will return once the host has its packages, as far as is known without booting a guest."""
+    """What `choose` will return once halab's tools are set up, as far as is known without booting a guest."""
     kind = expect_kind(situation)
     if kind is NodeKind.CONTAINERS and not own_providers and not situation.paths.has_containers:
         kind = NodeKind.EMULATED
@@ -117,7 +117,7 @@ def choose_kind(situation: Situation, *, own_providers: bool = True, boot_probe:
     if situation.paths.has_containers:
         return NodeKind.CONTAINERS, why_kept
     if asked is NodeKind.CONTAINERS:
-        obstacle = _container_obstacle(situation) or _missing_driver()
+        obstacle = _container_obstacle(situation)
         if obstacle:
             raise RefusedError(f"{stack.name}: hypervisor.domain_type: lxc: no containers here: {obstacle}; use auto")
     if asked:
@@ -133,10 +133,7 @@ def choose_kind(situation: Situation, *, own_providers: bool = True, boot_probe:
         return NodeKind.of_vms(probe), why_kept
     if probe.kvm:
         return NodeKind.KVM, probe.seen
-    if own_providers:
-        obstacle = _container_obstacle(situation) or _missing_driver()
-    else:
-        obstacle = "Pulumi.yaml does not list halab's plugins"
+    obstacle = _container_obstacle(situation) if own_providers else "Pulumi.yaml does not list halab's plugins"
     if obstacle:
         return NodeKind.EMULATED, f"no KVM: {probe.seen}; no containers: {obstacle}"
     return NodeKind.CONTAINERS, f"no KVM: {probe.seen}"
@@ -173,11 +170,6 @@ def require_compatible(situation: Situation, kind: NodeKind, request: str) -> No
 
 def _place(situation: Situation, kind: NodeKind) -> tuple[Backend, str]:
     name, why = _hypervisor(situation, kind)
-    if tools.in_use() and (name != EMBEDDED or os.geteuid() != 0):
-        raise FixableError(
-            f"{situation.paths.stack}: on this system only the embedded hypervisor runs clouds, and only for root",
-            "run as root, with hypervisor.uri: auto and without hosts",
-        )
     if name == EMBEDDED and os.geteuid() != 0:
         raise FixableError(
             f"{situation.paths.stack}: the embedded hypervisor ({why}) needs root, and nothing answers on {SYSTEM}",
@@ -198,20 +190,16 @@ def _hypervisor(situation: Situation, kind: NodeKind) -> tuple[str, str]:
         return SYSTEM if settings.uri == "system" else settings.uri, "the stack file says so"
     if kind is NodeKind.CONTAINERS:
         return EMBEDDED, "containers need it"
-    if tools.in_use():
-        return EMBEDDED, "it has halab's own tools"
+    if selinux.is_enabled() and os.geteuid() == 0:
+        return EMBEDDED, "it needs no setting of SELinux"
     if situation.system_libvirtd_answers():
         return SYSTEM, "it answers"
     return EMBEDDED, "no system libvirtd answers"
 
 
 def _container_obstacle(situation: Situation) -> str:
-    """Why containers are impossible, or "". Missing packages do not count, since they get installed."""
+    """Why containers are impossible, or ""."""
     name = situation.recorded_backend or situation.topology.stack.hypervisor.uri
     if name not in ("auto", EMBEDDED):
         return f"only the embedded hypervisor has them, not {name}"
     return NodeKind.CONTAINERS.obstacle(situation.paths.state)
-
-
-def _missing_driver() -> str:
-    return "" if container.emulator() else "libvirt's LXC driver is not installed (./halab doctor --install)"

@@ -19,7 +19,7 @@ from halab.backend.teardown import Remains, Teardown
 from halab.components.model.topology import Node
 from halab.debug import ignoring
 from halab.embedded.providers.libvirt.host import api
-from halab.host.packages.requirements import Need
+from halab.host.equipment import qemu
 from halab.provider import ProviderError
 
 #: libvirt notes each VM's MAC address in this folder, but makes the folder only when it first starts a dnsmasq.
@@ -31,7 +31,6 @@ _MAC_POOL = f"""<pool type="dir"><name>halab.dnsmasq</name>
 class SystemLibvirt(Backend):
     family = "system"
     is_isolated = False
-    host_needs = (Need.ALWAYS,)
 
     @property
     def uri(self) -> str:
@@ -62,6 +61,9 @@ class SystemLibvirt(Backend):
 
     def open_network(self) -> HostNamespace:
         return HostNamespace()
+
+    def qemu(self) -> Path:
+        return qemu.of_host()
 
     def command_prefix(self) -> Sequence[str]:
         return ()

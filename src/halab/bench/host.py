@@ -8,15 +8,15 @@ from pathlib import Path
 from typing import Any
 
 from halab.backend.kinds import NodeKind
+from halab.host.equipment import qemu
 from halab.host.machine import cpu_model, meminfo
-from halab.host.packages.install import qemu_version
 from halab.host.probe import virt_type
 
 
 def describe(state: Path) -> dict[str, Any]:
     """Taken before a bench: `load` is that of the minute before. Boots the KVM probe's guest where it must."""
     probe = virt_type(state)
-    qemu = qemu_version()
+    version = qemu.numbers(qemu.version(qemu.own()))
     return {
         "cores": len(os.sched_getaffinity(0)),
         "cpu": cpu_model(),
@@ -24,7 +24,7 @@ def describe(state: Path) -> dict[str, Any]:
         "available_mib": meminfo("MemAvailable"),
         "load": round(os.getloadavg()[0], 2),
         "kernel": platform.release(),
-        "qemu": ".".join(map(str, qemu)) if qemu else None,
+        "qemu": ".".join(map(str, version)) if version else None,
         "virtualization": NodeKind.of_vms(probe).value,
         "python": platform.python_version(),
     }

@@ -13,11 +13,10 @@ from halab.errors import REFUSED
 HELP = options.prose(
     """Check whether this host can run a stack, and say how to fix each problem.
 
-Checks the host's programs, hypervisor, KVM, memory and disk. Then lists the stack's nodes, images, expected build time,
-networks and ports, any conflict with other stacks, and the mistakes in its stack file.
+Checks halab's tools, the kernel, the hypervisor, KVM, memory and disk. Then lists the stack's nodes, images, expected
+build time, networks and ports, any conflict with other stacks, and the mistakes in its stack file.
 
-On Debian 12, Debian 13 and Ubuntu 24.04, --install installs the missing packages. On other systems it sets up halab's
-own tools in its cache."""
+--install sets up halab's tools in its cache, and offers to fetch the Pulumi CLI. It installs no package."""
 )
 
 EPILOG = """Examples:
@@ -26,9 +25,9 @@ EPILOG = """Examples:
 
 ./halab doctor --stack mine
 
-./halab doctor --install            asks before it installs
+./halab doctor --install            asks before it fetches the CLI
 
-./halab doctor --yes                installs without asking
+./halab doctor --yes                does both without asking
 
 ./halab doctor --json
 
@@ -37,8 +36,8 @@ Exit code 2 when a check fails; warnings do not count."""
 
 def doctor(
     stack: options.Stack = options.DEFAULT_STACK,
-    install: Annotated[bool, typer.Option("--install", help="Install what is missing.")] = False,
-    yes: Annotated[bool, typer.Option("--yes", "-y", help="Install without asking.")] = False,
+    install: Annotated[bool, typer.Option("--install", help="Set up what is missing.")] = False,
+    yes: Annotated[bool, typer.Option("--yes", "-y", help="Set it up without asking.")] = False,
     as_json: options.Json = False,
 ) -> int:
     try:

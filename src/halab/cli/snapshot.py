@@ -130,7 +130,7 @@ def import_(
     passphrase_file: PassphraseFile = None,
     start: Annotated[bool, typer.Option("--restore/--no-restore", help="Start the cloud too.")] = True,
     install: Annotated[
-        bool, typer.Option("--install/--no-install", help="Install the packages that the host lacks, or refuse.")
+        bool, typer.Option("--install/--no-install", help="Set up halab's tools if they are missing, or refuse.")
     ] = True,
     overcommit: Overcommit = False,
     as_json: options.Json = False,

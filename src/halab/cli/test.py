@@ -12,9 +12,9 @@ from halab.selftest.parts import PARTS
 HELP = options.prose(
     """Run halab's own tests: the linters, the quick tests, and the default cloud through up, a fault and down.
 
-There are four levels: --fast, this default, --all and --long. Each says at its start what it installs and how long it
-takes. Tests with clouds need the host that `up` needs, and leave your own stacks alone. As root, the command first
-installs the programs that the tests use."""
+There are four levels: --fast, this default, --all and --long. Each says at its start what it builds and how long it
+takes. Tests with clouds need the host that `up` needs, and leave your own stacks alone. As root, the tests run in a
+Debian root in halab's cache, which has the programs that they use. Nothing is installed on the host."""
 )
 
 _PARTS = options.prose(f"The parts of --long: {', '.join(part.name for part in PARTS)}.")
@@ -49,7 +49,7 @@ def run_tests(
     every: Annotated[bool, typer.Option("--all", help="Run what CI runs. A skipped test fails the run.")] = False,
     long: Annotated[bool, typer.Option("--long", help="Run --all, and the slowest tests too.")] = False,
     install: Annotated[
-        bool, typer.Option("--install/--no-install", help="Install the programs that tests need, or skip those tests.")
+        bool, typer.Option("--install/--no-install", help="Build the root with the tests' programs, or skip tests.")
     ] = True,
     _yes: Annotated[bool, typer.Option("--yes", "-y", help="Ignored; kept for compatibility.")] = False,
     all_variants: Annotated[

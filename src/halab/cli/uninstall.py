@@ -21,8 +21,8 @@ if TYPE_CHECKING:
 HELP = options.prose(
     """Remove what halab has put on this host: its clouds with their data, snapshots, results, images and tools.
 
-Lists all that first, and asks. The checkout with your stack files stays, and so do the Pulumi CLI and the packages that
-halab has installed on Debian or Ubuntu. A folder in which halab finds files of others stays too."""
+Lists all that first, and asks. The checkout with your stack files stays, and so do the packages that an earlier
+release has installed. A folder in which halab finds files of others stays too."""
 )
 
 EPILOG = """Examples:

@@ -56,7 +56,7 @@ def up(
         bool, typer.Option("--fence-proof/--no-fence-proof", help="Fence each node once, on the first up.")
     ] = True,
     install: Annotated[
-        bool, typer.Option("--install/--no-install", help="Install the packages that the host lacks, or refuse.")
+        bool, typer.Option("--install/--no-install", help="Set up halab's tools if they are missing, or refuse.")
     ] = True,
     _yes: Annotated[bool, typer.Option("--yes", "-y", help="Ignored; kept for compatibility.")] = False,
     checks: Annotated[bool, typer.Option("--doctor/--no-doctor", help="Check the host first.")] = True,

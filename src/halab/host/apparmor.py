@@ -6,7 +6,6 @@ import hashlib
 from collections.abc import Iterable
 from pathlib import Path
 
-from halab import children, tools
 from halab.debug import ignoring
 
 _KERNEL = Path("/sys/kernel/security/apparmor")
@@ -15,20 +14,23 @@ _PROFILES = Path("/etc/apparmor.d/libvirt")
 
 
 def namespace(stack_folder: Path) -> Path:
-    """The policy namespace of a stack's containers, as the kernel shows it."""
+    """The policy namespace of a stack's hypervisor, as the kernel shows it."""
     return _KERNEL / "policy/namespaces" / f"halab-{hashlib.sha256(bytes(stack_folder)).hexdigest()[:12]}"
 
 
-def without_profiles(stack_folder: Path) -> list[str]:
+def is_enabled() -> bool:
+    return (_KERNEL / "policy/namespaces").is_dir()
+
+
+def entering_namespace(stack_folder: Path) -> list[str]:
     """What to put before a command so that none of the host's profiles attaches to it or to its descendants.
 
     Profiles attach by path, also inside a container: the host's profile for uwsgi or dnsmasq would confine a node's
-    service, and libvirtd could not kill it. The command runs in an empty policy namespace, which this creates.
+    service, and libvirtd could not kill it. The command runs in the stack's policy namespace, which this creates.
     """
-    folder = namespace(stack_folder)
-    has_program = tools.in_use() or children.which("aa-exec") is not None
-    if not folder.parent.is_dir() or not has_program:
+    if not is_enabled():
         return []
+    folder = namespace(stack_folder)
     folder.mkdir(exist_ok=True)
     return ["aa-exec", f"--namespace={folder.name}", "--profile=unconfined", "--"]
 

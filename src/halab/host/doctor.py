@@ -4,35 +4,24 @@ from __future__ import annotations
 
 import ctypes
 import os
-import re
+import platform
 import shutil
 import time
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from enum import StrEnum
 from pathlib import Path
 
-from halab import children, tools
+from halab import debug, tools
 from halab.host import pins, pulumi_cli
 from halab.host.budget import RESERVE
 from halab.host.capacity import existing
+from halab.host.equipment import kernel, own_tools, qemu
 from halab.host.machine import meminfo, memory_limit, thread_limit
-from halab.host.packages import own_tools
-from halab.host.packages.install import exists, find, qemu_version
-from halab.host.packages.requirements import (
-    QEMU_MINIMUM,
-    QEMU_TESTED,
-    Need,
-    Release,
-    Requirement,
-    missing,
-    release_of,
-    wanted,
-)
 from halab.host.probe import virt_type
 
 INSTALL = "./halab doctor --install"
-OWN_TOOLS = Requirement("halab's tools", "they have libvirt, QEMU and the image builder", (), ())
+OWN_TOOLS = "halab's tools"
 #: MiB for a stack's checkpoint, its backup and its logs.
 _STATE = 16
 #: With fewer than the second gRPC itself may not start, and says so in its own words or not at all.
@@ -65,35 +54,27 @@ class Demand:
     memory: int
     #: GiB in the folder `disks`.
     disk: int
-    #: The groups of packages.
-    needs: tuple[Need, ...]
+    #: Whether it runs on the embedded hypervisor.
+    is_embedded: bool
+    #: The QEMU that runs its VMs on this machine.
+    qemu: Path
     #: The folder of all stacks.
     state: Path
     #: The folder of the nodes' disks.
     disks: Path
 
 
-def release() -> Release | None:
-    """This host's release, None when halab does not install packages on it."""
-    return release_of(tools.os_release())
-
-
 def examine(demand: Demand) -> list[Check]:
     """Every check of this host, in the order a reader wants them. Nothing is changed; the KVM probe boots a guest."""
-    system = judge_system(tools.os_release())
-    makes_namespaces = Need.EMBEDDED in demand.needs
-    found: list[Check | None] = [system, _privilege(needs_root=makes_namespaces)]
-    if tools.in_use():
-        found.append(judge_tools(own_tools.versions()))
-    else:
-        requirements = wanted(demand.needs)
-        versions = _versions(requirements)
-        found += [_requirement(one, versions) for one in requirements]
-    if exists("qemu-system-x86_64"):
+    found: list[Check | None] = [_system(), _privilege(needs_root=demand.is_embedded)]
+    found.append(judge_tools(own_tools.versions()))
+    if tools.are_made():
         kvm = virt_type(demand.state)
-        found += [_qemu(qemu_version(), kvm.kvm), _kvm(kvm.kvm, f"{kvm.how}: {kvm.seen}")]
-    if makes_namespaces and (exists("ip") or not tools.in_use()):
-        found.append(_namespaces())
+        if demand.qemu.exists():
+            found.append(_qemu(qemu.numbers(qemu.version(demand.qemu)), kvm.kvm))
+        found.append(_kvm(kvm.kvm, f"{kvm.how}: {kvm.seen}"))
+    if demand.is_embedded:
+        found += _features(kernel.required(), Verdict.FAIL)
     found.append(judge_memory(demand.memory, meminfo("MemTotal"), meminfo("MemAvailable")))
     found += [_cgroup_memory(demand.memory), _cores(), _disk(demand)]
     found += [threads(), _state(demand.state), _clock(), _pulumi()]
@@ -104,45 +85,44 @@ def failed(checks: Iterable[Check]) -> list[Check]:
     return [one for one in checks if one.verdict is Verdict.FAIL]
 
 
-def lacks(chosen: Sequence[Need]) -> list[Requirement]:
-    """The requirements this host does not meet but could, an old QEMU among them."""
-    if tools.in_use():
-        return [] if own_tools.versions() else [OWN_TOOLS]
-    host = release()
-    lacking = [one for one in missing(exists, chosen) if host is None or one.packages_on(host)]
-    version = qemu_version()
-    if version and version < QEMU_MINIMUM:
-        lacking += [one for one in wanted(chosen) if one.name in {"qemu", "qemu-img"} and one not in lacking]
-    return lacking
+def optional_features() -> list[Check]:
+    """A check for each feature of the kernel that only some stacks or commands need."""
+    return _features(kernel.OPTIONAL, Verdict.WARN)
 
 
-def how_to_get(requirement: Requirement, host: Release | None, root: bool) -> str:
-    """What to type, or to ask the admin for."""
-    if host is None:
-        return f"install this system's equivalent of {' or '.join(requirement.packages)}"
-    packages = " ".join(requirement.packages_on(host))
-    archive = " from backports" if host in requirement.backports else ""
-    return f"{INSTALL} (package {packages}{archive})" if root else f"ask the admin for package {packages}{archive}"
+def _features(features: Iterable[kernel.Feature], otherwise: Verdict) -> list[Check]:
+    if os.geteuid() != 0 or not tools.are_made():
+        return []
+    return [judge_feature(feature, otherwise) for feature in features]
 
 
-def judge_system(os_release: str) -> Check:
-    """Debian and its relatives run halab with their own packages, and all other systems with halab's tools."""
-    if host := release_of(os_release):
-        return Check("system", Verdict.OK, host.value)
-    if tools.is_like_debian(os_release):
-        seen = "not Debian 12, Debian 13 or Ubuntu 24.04"
-        return Check("system", Verdict.WARN, seen, "install the packages named below by hand")
-    named = re.search(r"^PRETTY_NAME=[\"']?([^\"'\n]+)", os_release, re.MULTILINE)
-    return Check("system", Verdict.OK, f"{named[1] if named else 'Linux'}, on which halab brings its own tools")
+def judge_feature(feature: kernel.Feature, otherwise: Verdict) -> Check:
+    """Try the feature. `otherwise` is the verdict if the kernel lacks it."""
+    failure = feature.failure()
+    if not failure:
+        return Check(feature.name, Verdict.OK, feature.makes)
+    fix = f"modprobe -a {feature.modules}; in a container, start it privileged"
+    return Check(feature.name, otherwise, f"{failure}; that rules out {feature.rules_out}", fix)
+
+
+def _system() -> Check:
+    """The distribution's name decides nothing."""
+    name = "Linux"
+    with debug.ignoring(OSError, UnicodeError):
+        name = platform.freedesktop_os_release()["PRETTY_NAME"]
+    seen = f"{name}, kernel {platform.release()}"
+    if platform.machine() != "x86_64":
+        return Check("system", Verdict.FAIL, f"{seen}, on {platform.machine()}", "use an x86-64 host")
+    return Check("system", Verdict.OK, seen)
 
 
 def judge_tools(versions: Mapping[str, str]) -> Check:
     """`versions` are those of the packages in halab's tree of tools."""
     if not versions:
-        return Check(OWN_TOOLS.name, Verdict.FAIL, f"not set up; {OWN_TOOLS.why}", f"{INSTALL} as root")
+        return Check(OWN_TOOLS, Verdict.FAIL, "not set up; they have libvirt, QEMU and the image builder", INSTALL)
     libvirt = versions["libvirt-daemon"]
-    qemu = versions["qemu-system-x86"]
-    return Check(OWN_TOOLS.name, Verdict.OK, f"{tools.folder()} (libvirt {libvirt}, QEMU {qemu})")
+    emulator = versions["qemu-system-x86"]
+    return Check(OWN_TOOLS, Verdict.OK, f"{tools.folder()} (libvirt {libvirt}, QEMU {emulator})")
 
 
 def _privilege(*, needs_root: bool) -> Check:
@@ -160,39 +140,16 @@ def _privilege(*, needs_root: bool) -> Check:
     )
 
 
-def _requirement(requirement: Requirement, versions: Mapping[str, str]) -> Check:
-    path = next(filter(None, (find(one) for one in requirement.anyof)), None)
-    if path is not None:
-        told = ", ".join(sorted({versions[package] for package in _packages(requirement) if package in versions}))
-        return Check(requirement.name, Verdict.OK, f"{path} ({told})" if told else path)
-    seen = f"not found; {requirement.why}"
-    verdict = Verdict.WARN if requirement.optional else Verdict.FAIL
-    return Check(requirement.name, verdict, seen, how_to_get(requirement, release(), os.geteuid() == 0))
-
-
-def _packages(requirement: Requirement) -> tuple[str, ...]:
-    host = release()
-    return requirement.packages_on(host) if host else requirement.packages
-
-
-def _versions(requirements: Iterable[Requirement]) -> dict[str, str]:
-    """Installed packages of these requirements with their versions; empty where dpkg does not rule."""
-    names = sorted({package for one in requirements for package in _packages(one)})
-    command = ["dpkg-query", "--show", "--showformat", "${db:Status-Abbrev} ${Package} ${Version}\\n", *names]
-    done = children.ask(command)
-    fields = (line.split() for line in done.stdout.splitlines())
-    return {one[1]: one[2] for one in fields if len(one) == 3 and one[0] == "ii"}
-
-
 def _qemu(version: tuple[int, ...], kvm: bool) -> Check:
     seen = ".".join(map(str, version)) or "qemu-system-x86_64 does not report its version"
-    if version >= QEMU_TESTED or (kvm and version >= QEMU_MINIMUM):
+    if version >= qemu.TESTED or (kvm and version >= qemu.OLDEST):
         return Check("qemu version", Verdict.OK, seen)
-    if version >= QEMU_MINIMUM:
-        return Check("qemu version", Verdict.WARN, f"{seen}: emulation is tested only with {QEMU_TESTED[0]}")
+    if version >= qemu.OLDEST:
+        return Check("qemu version", Verdict.WARN, f"{seen}: emulation is tested only with {qemu.TESTED[0]}")
+    fix = "upgrade the host's QEMU, or set hypervisor.uri: embedded"
     if kvm:
-        return Check("qemu version", Verdict.WARN, f"{seen}: halab is tested only with {QEMU_TESTED[0]}", INSTALL)
-    return Check("qemu version", Verdict.FAIL, f"{seen}: its software emulation crashes guests", INSTALL)
+        return Check("qemu version", Verdict.WARN, f"{seen}: halab is tested only with {qemu.TESTED[0]}", fix)
+    return Check("qemu version", Verdict.FAIL, f"{seen}: its software emulation crashes guests", fix)
 
 
 def _kvm(usable: bool, seen: str) -> Check:
@@ -205,27 +162,6 @@ def _kvm(usable: bool, seen: str) -> Check:
     else:
         fix = "none needed; nodes are containers or emulated VMs"
     return Check("KVM", Verdict.WARN, seen, fix)
-
-
-def _namespaces() -> Check:
-    """Whether namespaces, a bridge and a tap device can be made: tried, in namespaces that end with the trial."""
-    if os.geteuid() != 0:
-        return Check("namespaces", Verdict.FAIL, "not root", "run as root, or use a system libvirtd")
-    trial = (
-        "ip link add name halab-trial type bridge && ip tuntap add dev halab-tap mode tap && "
-        "ip link set halab-tap master halab-trial && mount -n -t sysfs sysfs /sys && mount -n -t tmpfs tmpfs /run"
-    )
-    command = ["unshare", "--net", "--mount", "--propagation", "slave", "--", "sh", "-c", trial]
-    done = children.ask(command)
-    if done.returncode == 0:
-        return Check("namespaces", Verdict.OK, "network and mount namespace, bridge, tap")
-    seen = " ".join(done.stderr.split())[:200]
-    return Check(
-        "namespaces",
-        Verdict.FAIL,
-        seen,
-        "in a container: start it privileged (CAP_SYS_ADMIN, CAP_NET_ADMIN); else: modprobe bridge tun",
-    )
 
 
 def judge_memory(asked: int, total: int, available: int) -> Check:

@@ -7,13 +7,14 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from halab import children, tools
+from halab import children
 from halab.components.runtime import plugins
 from halab.errors import HalabError
 from halab.host import pulumi_cli, rootless
-from halab.host.packages.install import BACKPORTS_FILE
 from halab.screen.text import listed
 
+#: Earlier releases added this file on Debian 12.
+BACKPORTS_FILE = Path("/etc/apt/sources.list.d/halab-backports.sources")
 #: What halab and its tests put into the state's folder and the cache's.
 _OWN_NAMES = frozenset(
     {
@@ -43,7 +44,7 @@ def find(project: Path, state: Path, cache: Path, other_clouds: Sequence[str]) -
         traces.append(_folder(state, "snapshots, results, logs and keys"))
     if cache.is_dir():
         holds = "images, tools and halab's Python"
-        users = [*(other_clouds if tools.in_use() else ()), *_users_elsewhere(cache, state)]
+        users = [*other_clouds, *_users_elsewhere(cache, state)]
         traces.append(Trace(cache, holds, f"{users[0]} needs it") if users else _folder(cache, holds))
     return traces
 
@@ -55,8 +56,10 @@ def _beside_other_programs(project: Path) -> Iterator[Trace]:
         folder = plugins.folder(pulumi_cli.home(), package)
         if folder.exists():
             yield Trace(folder, f"halab's Pulumi plugin {package} {version}")
+    for path in pulumi_cli.fetched():
+        yield Trace(path, "of the Pulumi CLI that halab has fetched")
     if os.geteuid() == 0 and BACKPORTS_FILE.exists():
-        why = "the packages that halab has installed stay, and get their updates from it"
+        why = "the packages that an earlier release has installed stay, and get their updates from it"
         yield Trace(BACKPORTS_FILE, "a source for apt", why)
 
 

@@ -21,7 +21,7 @@ from pathlib import Path
 
 from halab import children, debug
 from halab.host import files
-from halab.host.packages.install import find
+from halab.host.equipment.qemu import own as own_qemu
 
 MARKER = b"halab-probe-guest-lives"
 KERNEL_LIMIT = 8.0
@@ -111,9 +111,9 @@ def virt_type(state: Path, candidates: Sequence[Path] | None = None) -> Probe:
     if not os.access("/dev/kvm", os.R_OK | os.W_OK):
         return _without_device()
     found = list(kernels() if candidates is None else candidates)
-    qemu = find("qemu-system-x86_64")
-    if qemu is None:
-        return Probe(False, "no guest booted", "no qemu-system-x86_64: run halab doctor", 0.0)
+    qemu = own_qemu()
+    if not qemu.exists():
+        return Probe(False, "no guest booted", "halab's tools are not set up", 0.0)
     boot = Path("/proc/sys/kernel/random/boot_id").read_text().strip()
     identity = [boot, os.stat(qemu).st_mtime_ns, bool(found)]
     kept = state / "probe.json"
@@ -123,7 +123,7 @@ def virt_type(state: Path, candidates: Sequence[Path] | None = None) -> Probe:
             return Probe(**known["answer"])
     except OSError, ValueError, KeyError, TypeError:
         debug.handled()
-    answer = probe(qemu, found)
+    answer = probe(str(qemu), found)
     with debug.ignoring(OSError):  # a full disk is for doctor to tell
         state.mkdir(parents=True, exist_ok=True)
         files.write(kept, json.dumps({"identity": identity, "answer": asdict(answer)}).encode(), 0o644)

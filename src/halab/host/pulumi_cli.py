@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import hashlib
 import os
+import re
 import shutil
 import tarfile
 import tempfile
@@ -20,10 +21,11 @@ from halab import children
 from halab.debug import ignoring
 from halab.errors import HalabError
 from halab.host import files, pins
-from halab.host.packages.apt import version_tuple
 
 GITHUB = "https://github.com/pulumi"
 _ALGORITHMS = {40: "sha1", 64: "sha256", 128: "sha512"}
+#: An empty file of this name in a folder says that halab has fetched the programs there.
+_MARK = ".fetched-by-halab"
 _TIMEOUT = 20.0
 
 
@@ -97,12 +99,26 @@ def _version(path: Path) -> str:
 
 
 def _is_too_old(version: str) -> bool:
-    return version_tuple(version.removeprefix("v")) < pins.OLDEST_CLI
+    return tuple(map(int, re.findall(r"\d+", version)[:3])) < pins.OLDEST_CLI
 
 
 def _has(plugin: str) -> bool:
-    folder = home() / "plugins" / f"resource-{plugin}-v{pins.PLUGINS[plugin]}"
-    return (folder / f"pulumi-resource-{plugin}").is_file()
+    return (_folder_of(plugin) / f"pulumi-resource-{plugin}").is_file()
+
+
+def _folder_of(plugin: str) -> Path:
+    return home() / "plugins" / f"resource-{plugin}-v{pins.PLUGINS[plugin]}"
+
+
+def fetched() -> list[Path]:
+    """The programs and the plugins' folders that `install` has put there, and that nobody has replaced since."""
+    found = [folder for folder in map(_folder_of, pins.PLUGINS) if (folder / _MARK).exists()]
+    mark = home() / "bin" / _MARK
+    if not mark.exists():
+        return found
+    programs = sorted(mark.parent.glob("pulumi*"))
+    is_replaced = any(program.lstat().st_ctime_ns > mark.stat().st_mtime_ns for program in programs)
+    return [*found, *(() if is_replaced else programs), mark]
 
 
 def checksum_of(listing: str, name: str) -> tuple[str, str]:
@@ -134,10 +150,12 @@ def install(say: Callable[[str], None], base: str = GITHUB) -> None:
         if installed is None or _is_too_old(_version(installed)):
             archive = fetch(cli_release(), work, base, say)
             _unpack_cli(archive, home() / "bin")
+            (home() / "bin" / _MARK).touch()
             say(f"installed {home() / 'bin' / 'pulumi'}")
         for plugin in pins.PLUGINS:
             if not _has(plugin):
                 _install_plugin(plugin, fetch(plugin_release(plugin), work, base, say), say)
+                (_folder_of(plugin) / _MARK).touch()
 
 
 def fetch(release: Release, work: Path, base: str, say: Callable[[str], None]) -> Path:

@@ -12,12 +12,10 @@ from pathlib import Path
 from halab import children
 from halab.components.variant.problems import shown
 from halab.errors import RefusedError
-from halab.host.packages import apt
 from halab.image.spec import SUITE
+from halab.tools.debian import hosts_apt
 
 SECURITY = f"{SUITE}-security"
-#: Of the host's apt.conf: its proxies, and whether a mirror may be an old copy.
-_ACQUIRE = re.compile(r"^Acquire::(?:https?::Proxy(?:::\S+)?|Check-Valid-Until) \".+\";$", re.MULTILINE | re.IGNORECASE)
 
 
 def way_out() -> dict[str, str]:
@@ -38,7 +36,7 @@ def sources(mirror: str) -> dict[str, str]:
     """
     # With file: apt would leave the packages outside the tree that installs them.
     mirror = re.sub(r"^(file|copy):/+", "copy:/", mirror).rstrip("/")
-    hosts = [source.uri for source in apt.read_sources() if source.suite.endswith("-security")]
+    hosts = hosts_apt.security_archives()
     places = {SUITE: [mirror], f"{SUITE}-updates": [mirror], SECURITY: [f"{mirror}-security", mirror, *hosts]}
     found = {}
     for suite, archives in places.items():
@@ -50,9 +48,11 @@ def sources(mirror: str) -> dict[str, str]:
 
 
 def _first(archives: Iterable[str], suite: str) -> str:
-    helper = children.which("apt-helper") or "/usr/lib/apt/apt-helper"
-    fetch = [helper, "-o", "Acquire::Retries=0", "-o", "Acquire::http::Timeout=10", "download-file"]
+    fetch = ["apt-helper", "-o", "Acquire::Retries=0", "-o", "Acquire::http::Timeout=10"]
     with tempfile.TemporaryDirectory() as folder:
+        settings = Path(folder, "apt.conf")
+        settings.write_text(_acquire())
+        fetch += ["-c", str(settings), "download-file"]
         for archive in archives:
             if not children.ask([*fetch, f"{archive}/dists/{suite}/InRelease", Path(folder, "release")]).returncode:
                 return archive
@@ -65,5 +65,10 @@ def environment(archives: Mapping[str, str]) -> dict[str, str]:
     return {
         **{name: value for name, value in spelt.items() if value and name not in os.environ},
         "SOURCES": "\n".join(f"deb {archive} {suite} main" for suite, archive in archives.items()),
-        "ACQUIRE": "\n".join(_ACQUIRE.findall(children.ask(["apt-config", "dump"]).stdout)),
+        "ACQUIRE": _acquire(),
     }
+
+
+def _acquire() -> str:
+    """The lines of the host's apt.conf that another apt needs to reach the archives."""
+    return "\n".join(f'{option} "{value}";' for option, value in hosts_apt.settings().items())

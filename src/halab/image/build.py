@@ -20,12 +20,11 @@ from typing import TextIO
 from halab import children, debug, tools
 from halab.errors import HalabError, RefusedError
 from halab.host import rootless
+from halab.host.equipment import own_tools
 from halab.image import archives, cache, locks, spec
 from halab.image.kernel import vmlinux
 from halab.project import MODULES
 
-TOOLS = ("mmdebstrap", "unshare")
-_DISK_TOOLS = ("qemu-img", "mke2fs", "zstd")
 #: The variables of a script that name files outside the cache and halab's own folders.
 _HOST_FILES = ("UV", "LOCK", "SSL_CERT_FILE", "SSL_CLIENT_CERT")
 
@@ -53,9 +52,9 @@ def build(
     """
     wanted, root = list(layers), cache.cache_root()
     if missing := cache.to_build(wanted, root, fresh=fresh):
-        _require_programs(for_disks=any(layer.is_disk for layer in missing))
         if lacking := rootless.lacking():
             raise RefusedError(f"image build: {'; ask the admin for: '.join(lacking)}")
+        own_tools.require()
         way_out = archives.way_out()
         with _locked(root, lambda: on_progress(Progress(missing[0].name, 0.0, "waiting for another build"))):
             for killed in (root / "work").glob("*"):
@@ -70,16 +69,6 @@ def build(
             for old in cache.unused(root):
                 _remove(old.rename(root / "work" / old.name))
     return [_folder(layer, root) for layer in wanted]
-
-
-def _require_programs(*, for_disks: bool) -> None:
-    if tools.in_use():
-        if not tools.folder().exists():
-            raise ImageBuildError("image build: halab's tools are not set up; run ./halab doctor --install")
-        return
-    programs = (*TOOLS, *_DISK_TOOLS) if for_disks else TOOLS
-    if absent := [program for program in programs if shutil.which(program) is None]:
-        raise ImageBuildError(f"image build: {', '.join(absent)} not found on PATH; run ./halab doctor")
 
 
 def _folder(layer: spec.Layer, root: Path) -> Path:

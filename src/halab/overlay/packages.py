@@ -15,6 +15,7 @@ from halab.components.model.images import Images, Tree
 from halab.components.model.topology import Topology
 from halab.components.variant.own import Bundle, Contents
 from halab.errors import HalabError, RefusedError
+from halab.host.equipment import own_tools
 from halab.image import archives, spec
 from halab.overlay import bundles
 from halab.overlay.bundles import Entry, downloaded
@@ -42,12 +43,13 @@ def download(topology: Topology, images: Images, say: Callable[[str], None]) -> 
 
 
 class _Apt:
-    """The host's apt, set up with the package lists, sources and keys of an image's `tree`, and the host's proxies."""
+    """apt, set up with the package lists, sources and keys of an image's `tree`, and the host's proxies."""
 
     def __init__(self, bundle: Bundle, tree: Path, scratch: Path) -> None:
         self._bundle = bundle
         self._tree = tree
         self._scratch = scratch
+        own_tools.require()
         way = archives.way_out()
         for folder in ("etc/apt/apt.conf.d", "var/lib/apt/lists/partial", "var/cache/apt/archives/partial", "original"):
             (scratch / folder).mkdir(parents=True)

@@ -13,7 +13,7 @@ from halab.backend.interface import Backend
 from halab.backend.selection import Choice
 from halab.components.runtime import invocation
 from halab.errors import RefusedError
-from halab.host import doctor
+from halab.host.equipment import own_tools
 from halab.stack import hypervisors
 from halab.stack.workspace import Workspace
 
@@ -28,22 +28,14 @@ def choose(workspace: Workspace, deployed: Deployed, preview: bool, *, add_plugi
         stack = replace(stack, hypervisor=replace(stack.hypervisor, domain_type=forced))
         workspace = replace(workspace, topology=replace(workspace.topology, stack=stack))
     own_providers = add_plugins or engines.has_plugins(Path.cwd())
-    # Without its packages, a host would seem to have neither KVM nor containers.
-    expected = hypervisors.expected(workspace, own_providers=own_providers)
-    if expected.is_isolated:
-        _require_packages(expected)
+    if not preview:  # Without the tools, a host would seem to have no KVM.
+        own_tools.ensure(invocation.progress())
     situation = hypervisors.Situation(workspace, deployed)
     choice = selection.choose(situation, own_providers=own_providers, boot_probe=not preview)
     if not (own_providers or choice.backend.kind.has_pulumi_provider):
         raise no_containers(stack.name, engines.NO_PLUGINS)
     _make_usable(choice.backend)
     return choice
-
-
-def _require_packages(backend: Backend) -> None:
-    lacking = [requirement.name for requirement in doctor.lacks(backend.host_needs) if not requirement.optional]
-    if lacking:
-        raise RefusedError(f"{backend.paths.stack}: this host lacks {', '.join(lacking)}: run {doctor.INSTALL} as root")
 
 
 def _make_usable(backend: Backend) -> None:

@@ -279,6 +279,8 @@ class Update:
             return
         hosts.require(self.workspace, overcommit=invocation.flag("overcommit"), deployed=self.deployed)
         sharing.require(self.backend, "cli")
+        if lacking := next(sharing.plugin_programs(self.backend), None):
+            raise RefusedError(f"{self.workspace.stack}: {lacking.seen}; nothing was changed; {lacking.fix}")
         if (agent := os.environ.get("SSH_AUTH_SOCK")) and not os.path.exists(agent):
             raise RefusedError(f"SSH_AUTH_SOCK: {agent!r}: Pulumi would use this agent, which is gone; unset it")
 

@@ -6,15 +6,13 @@ import os
 import time
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
+from functools import partial
 
-from halab import tools
 from halab.errors import DONE, FAILED, RefusedError
-from halab.host import doctor
-from halab.host.packages import install
-from halab.host.packages.requirements import Need, Packages, missing, packages_for
+from halab.host.equipment import own_tools
 from halab.project import INSTALLED
 from halab.screen.text import duration
-from halab.selftest import CHOICE, durations, levels, parts, variants
+from halab.selftest import CHOICE, durations, levels, parts, variants, workbench
 from halab.selftest.levels import TIERS, Level
 from halab.selftest.tiers import VARIANTS, Tier, run_tiers
 from halab.stack.workspace import Workspace
@@ -35,8 +33,6 @@ class Asked:
 def run(workspace: Workspace, asked: Asked) -> int:
     if INSTALLED:
         raise RefusedError("test: the package has no tests; run ./halab test in a checkout")
-    if tools.in_use():
-        raise RefusedError("test: the tests need Debian's packages; run them on Debian 12, Debian 13 or Ubuntu 24.04")
     level = _level(asked)
     chosen = [tier for tier in level.tiers if not asked.tiers or tier in asked.tiers]
     if asked.all_variants:
@@ -45,10 +41,11 @@ def run(workspace: Workspace, asked: Asked) -> int:
     if asked.match:
         chosen = [tier for tier in chosen if tier != "lint"]
     variants(os.environ.get(CHOICE, ""))  # refuses an unknown name before anything runs
-    _prepare(workspace, level, asked)
+    _announce(level, asked)
+    entering = _prepare(workspace, level, asked) if chosen != ["lint"] else []
     began = time.monotonic()
     with durations.recording(workspace.state / "log", level.name, asked.match) as journal:
-        done = run_tiers(workspace.project, chosen, level, journal, asked.match)
+        done = run_tiers(workspace.project, chosen, level, journal, asked.match, entering)
     lines, ok = report(done, time.monotonic() - began, strict=level.complete)
     print("\n".join(["", *lines]))
     return DONE if ok else FAILED
@@ -89,17 +86,21 @@ def _counts(done: Sequence[Tier]) -> str:
     return f"{passed} passed, {failed} failed" + (f", {skipped} skipped" if skipped else "")
 
 
-def _prepare(workspace: Workspace, level: Level, asked: Asked) -> None:
-    """Say what the run does, then install the programs that its tests use, where that is allowed."""
-    lacking, host = doctor.lacks((Need.ALWAYS, Need.EMBEDDED, Need.EGRESS, Need.TEST)), doctor.release()
-    if level.markers != levels.FAST.markers:
-        lacking += missing(install.exists, [Need.ALL_TESTS])
-    wanted = packages_for(lacking, host) if host and asked.install and os.geteuid() == 0 else Packages((), ())
-    lines = level.announcement([*wanted.backports, *wanted.plain])
-    partial = asked.tiers or asked.match or asked.all_variants
-    print("\n".join([*lines[:-1], lines[-1] + "; this run is a part of that" * bool(partial)]), flush=True)
-    if host and wanted:
-        install.install(lacking, host, workspace.state / "log" / "install.log", print)
-    elif lacking:
-        names = ", ".join(requirement.name for requirement in lacking)
-        print(f"this host lacks {names}: tests that need them are skipped; as root, test installs them", flush=True)
+def _announce(level: Level, asked: Asked) -> None:
+    lines = level.announcement()
+    is_partial = asked.tiers or asked.match or asked.all_variants
+    print("\n".join([*lines[:-1], lines[-1] + "; this run is a part of that" * bool(is_partial)]), flush=True)
+
+
+def _prepare(workspace: Workspace, level: Level, asked: Asked) -> list[str]:
+    """Set up the programs that the tests use, where that is allowed. Returns the words that run a test among them."""
+    say = partial(print, flush=True)
+    if asked.install:
+        own_tools.ensure(say)
+    needs_go = level.markers != levels.FAST.markers
+    entering = workbench.entering(workspace.project, say, may_build=asked.install, needs_go=needs_go)
+    if entering:
+        os.environ.update(workbench.proxies())
+    else:
+        say("tests whose programs this host lacks are skipped; as root and with --install, test brings them all")
+    return entering

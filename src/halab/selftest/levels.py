@@ -8,6 +8,7 @@ from dataclasses import dataclass, replace
 from halab.selftest.parts import PARTS, Part
 
 TIERS = ("lint", "pure", "recipe", "program", "engine", "lab")
+_WORKBENCH = "a Debian root for the tests"
 
 
 @dataclass(frozen=True, slots=True)
@@ -29,14 +30,13 @@ class Level:
     #: On a host with room for two clouds. One cloud computes while the other waits for a timer.
     lab_workers: int = 2
 
-    def announcement(self, packages: list[str]) -> list[str]:
-        """What a run says before it begins. `packages`: those that it is about to install."""
+    def announcement(self) -> list[str]:
+        """What a run says before it begins."""
         warm, cold = self.minutes
         about = "an estimated" if self.parts else "about"
         return [
             f"{self.name}: {self.runs}",
-            f"  installs: {' '.join(packages) or 'no packages'}",
-            f"  builds, unless the cache has it: {self.compiles or 'nothing'}",
+            f"  builds, unless the cache has it: {', '.join(filter(None, (_WORKBENCH, self.compiles)))}",
             f"  takes: {about} {warm} min on two cores, {cold} min with an empty cache",
         ]
 

@@ -42,16 +42,19 @@ class Tier:
     seconds: float
 
 
-def run_tiers(project: Path, chosen: Sequence[str], level: Level, results: Path, match: str = "") -> list[Tier]:
+def run_tiers(
+    project: Path, chosen: Sequence[str], level: Level, results: Path, match: str = "", entering: Sequence[str] = ()
+) -> list[Tier]:
     """Run the linters, then the tiers without clouds together, then the lab. Its images are built meanwhile.
 
     The lab has the host to itself, and does not start after another tier has failed. `results` is the journal.
+    `entering` has the words that run a command among the programs that the tests use.
     """
     # A shell's background jobs and their children ignore SIGINT, so a tier could not be interrupted.
     signal.signal(signal.SIGINT, signal.default_int_handler)
     done: list[Tier] = []
     # A failed build is repeated, and so reported, by the test that needs it.
-    builds = [(tier, _in_background(project, module)) for tier, module in level.builds if tier in chosen]
+    builds = [(tier, _in_background(project, module, entering)) for tier, module in level.builds if tier in chosen]
     options = ["-m", level.markers, "-k", match, *(f"--selftest-part={part.name}" for part in level.parts)]
     try:
         for tiers in _rounds(chosen):
@@ -64,7 +67,8 @@ def run_tiers(project: Path, chosen: Sequence[str], level: Level, results: Path,
             if name == "lint":
                 done.append(_lint(project))
             else:
-                done.append(_pytest(project, name, [*_paths(tiers), *_workers(name, level), *options], results))
+                arguments = [*_paths(tiers), *_workers(name, level), *options]
+                done.append(_pytest(project, name, arguments, results, entering))
     finally:
         for _, begun in builds:
             begun.terminate()
@@ -89,9 +93,9 @@ def _wait_for_builds(tier: str, builds: Sequence[subprocess.Popen[bytes]]) -> No
         build.wait()
 
 
-def _in_background(project: Path, module: Sequence[str]) -> subprocess.Popen[bytes]:
+def _in_background(project: Path, module: Sequence[str], entering: Sequence[str]) -> subprocess.Popen[bytes]:
     """Start the build that a tier needs. It takes minutes the first time."""
-    command = ["nice", sys.executable, "-m", *module]
+    command = [*entering, "nice", sys.executable, "-m", *module]
     quiet = subprocess.DEVNULL
     environment = children.environment(**children.modules())
     return children.start(command, cwd=project, env=environment, stdin=quiet, stdout=quiet, stderr=quiet)
@@ -108,6 +112,12 @@ def _lint(project: Path) -> Tier:
             print(f"{name}: ok" if complaint is None else f"{name}: FAILED\n{complaint}", flush=True)
             failed += complaint is not None
     return Tier("lint", len(linters) - failed, failed, 0, time.monotonic() - began)
+
+
+def search_path() -> str:
+    """The tests' PATH. It lacks halab's tools, as a user's does."""
+    given = os.environ.get("PATH") or os.defpath
+    return os.pathsep.join([str(Path(sys.executable).parent), given, "/usr/sbin", "/usr/bin"])
 
 
 def _cores() -> int:
@@ -129,26 +139,25 @@ def _workers(name: str, level: Level) -> list[str]:
     return ["-s"]
 
 
-def _pytest(project: Path, name: str, options: Sequence[str], results: Path) -> Tier:
+def _pytest(project: Path, name: str, options: Sequence[str], results: Path, entering: Sequence[str]) -> Tier:
     began = time.monotonic()
     earlier = len(journal.read(results))
     # A test's own folder has to be short enough for a socket's path.
     with tempfile.TemporaryDirectory(prefix="hl-") as folder:
         own = ["-p", "halab.selftest.plugin", f"--selftest-journal={results}", f"--basetemp={folder}/t"]
         # The timeout ends a test that hangs, but not a slow test on a busy host.
-        code = _run(project, name, ["-q", "--timeout=600", "--durations=12", *own, *options])
+        code = _run(project, name, ["-q", "--timeout=600", "--durations=12", *own, *options], entering)
     counts = Counter(entry.outcome for entry in journal.read(results)[earlier:])
     has_broken_down = code not in (0, _NO_TESTS) and not counts["failed"]
     failed = 1 if has_broken_down else counts["failed"]
     return Tier(name, counts["passed"], failed, counts["skipped"], time.monotonic() - began)
 
 
-def _run(project: Path, name: str, options: Sequence[str]) -> int:
+def _run(project: Path, name: str, options: Sequence[str], entering: Sequence[str]) -> int:
     """Returns pytest's exit code. After an interrupt, it waits until pytest has cleaned up."""
-    programs = f"{Path(sys.executable).parent}{os.pathsep}{children.search()}"
-    environment = children.environment(PATH=programs, **children.modules())
+    environment = children.environment(PATH=search_path(), **children.modules())
     # Unbuffered, so that a log shows what an hour-long test prints while it runs.
-    command = [sys.executable, "-u", "-m", "pytest", *options]
+    command = [*entering, sys.executable, "-u", "-m", "pytest", *options]
     process = children.start(command, cwd=project, env=environment, start_new_session=True)
     try:
         return process.wait()

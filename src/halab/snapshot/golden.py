@@ -27,7 +27,7 @@ def key(workspace: Workspace, backend: Backend) -> str:
     stack = workspace.timed(kind).sized(kind).topology.stack
     stack = stack.with_history((stack.build,))  # A new cloud has had no upgrade.
     images = pinned.select(derive(stack), workspace.paths, workspace.resources(), kind.images)
-    return compute(stack, images, host.here(backend.family, kind))
+    return compute(stack, images, host.here(backend))
 
 
 def known_key(workspace: Workspace) -> str:

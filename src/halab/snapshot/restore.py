@@ -15,9 +15,10 @@ from datetime import UTC, datetime
 from pathlib import Path
 
 from halab.backend import fence_daemon
-from halab.backend.hypervisor import FenceConfig
+from halab.backend.hypervisor import FenceConfig, programs
 from halab.embedded.engine.storage.lock import locked
 from halab.errors import HalabError, RefusedError
+from halab.host.equipment import own_tools
 from halab.snapshot import guests, held, host, resuming, state, store
 from halab.snapshot.live import Live, pool_folder, uuid_of
 from halab.snapshot.manifest import DamagedError, Manifest
@@ -67,7 +68,14 @@ def checked(site: Site, snapshot: Snapshot) -> Manifest:
             f"snapshot {snapshot.name} was imported, and needs the embedded hypervisor: first ./halab down --stack "
             f"{workspace.stack}"
         )
-    if (reason := _unresumable(site, found)) and not found.imported:
+    own_tools.require()
+    if _needs_hosts_packages(site, found):
+        if programs.are_chosen(workspace.paths):
+            raise RefusedError(
+                f"snapshot {snapshot.name} needs the QEMU of this host's packages: first ./halab down --stack "
+                f"{workspace.stack}"
+            )
+    elif (reason := _unresumable(site, found)) and not found.imported:
         raise RefusedError(f"snapshot {snapshot.name}: {reason}; ./halab up --fresh builds the cloud here")
     if gone := [image for image in folders.images(found) if not image.exists()]:
         raise DamagedError(f"snapshot {snapshot.name}: its image {gone[0]} is gone; run ./halab up --fresh")
@@ -84,7 +92,11 @@ def checked(site: Site, snapshot: Snapshot) -> Manifest:
 
 
 def _unresumable(site: Site, found: Manifest) -> str | None:
-    return host.differs(found.host, host.here(site.backend.family, found.kind))
+    return host.differs(found.host, host.here(replace(site.backend, kind=found.kind)))
+
+
+def _needs_hosts_packages(site: Site, found: Manifest) -> bool:
+    return not found.imported and host.needs_hosts_packages(found.host, replace(site.backend, kind=found.kind))
 
 
 def _for_boot(found: Manifest) -> Manifest:
@@ -100,6 +112,8 @@ def _apply(site: Site, snapshot: Snapshot, found: Manifest) -> None:
     if reason := found.imported and _unresumable(site, found):
         site.warn(f"{snapshot.name}: {reason}; its VMs boot from their disks, as after a power loss")
         found = _for_boot(found)
+    if _needs_hosts_packages(site, found):
+        programs.choose_hosts(workspace.paths)
     method = method_of(found.kind)
     boots = not method.resumes or bool(reason)
     workspace.mark_touched()

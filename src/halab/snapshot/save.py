@@ -87,7 +87,7 @@ def _draft(site: Site, snapshot: Snapshot, live: Live, as_it_is: bool) -> Manife
         golden=snapshot.folder.name if snapshot.golden else "",
         created=now(),
         root=str(workspace.paths.root),
-        host=host.here(site.backend.family, NodeKind(domain_type)),
+        host=host.here(replace(site.backend, kind=NodeKind(domain_type))),
         well=not as_it_is,
         memory=live.memory(),
         guests=found,

@@ -16,12 +16,12 @@ from halab.backend.objects import Owner
 from halab.backend.selection import Choice
 from halab.components.model.topology import Topology
 from halab.components.variant.hosts import SYSTEM
+from halab.embedded.providers.libvirt.host import SYSTEM_SOCKETS
 from halab.stack.keys import Keys, KeysError
 from halab.stack.record import Record, resources_in
 from halab.stack.workspace import Workspace
 
-#: Where the system's libvirt listens: as one daemon, and as a daemon for each driver.
-SOCKETS = ("/run/libvirt/libvirt-sock", "/run/libvirt/virtqemud-sock")
+SOCKETS = SYSTEM_SOCKETS
 
 
 @dataclass(frozen=True, slots=True)

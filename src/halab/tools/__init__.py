@@ -1,50 +1,33 @@
 """halab's own tools: a tree of Debian 13 in the cache, with libvirt, QEMU, the fence daemon and the image builder.
 
-Debian and its relatives use their own packages instead. halab.host.packages.own_tools makes the tree.
+halab.host.equipment.own_tools makes the tree.
 """
 
 from __future__ import annotations
 
 import hashlib
-import re
+import os
 from functools import cache
 from pathlib import Path
 
-from halab import debug
 from halab.project import cache_root
 
 _HERE = Path(__file__).parent
 #: The packages of the tree.
 PACKAGES = _HERE / "packages.list"
-#: The script that runs a command with the tree as its root.
+#: The script that runs a command with a tree as its root.
 ENTER = _HERE / "enter.sh"
 #: The script in the tree that starts its Python among the host's files.
 PYTHON = "usr/bin/python-outside"
-#: The user as which QEMU runs, in the tree or on the host.
+#: The user as which QEMU runs.
 QEMU_USER = "libvirt-qemu"
-
-
-def os_release() -> str:
-    """The text of this host's os-release(5); "" if it has none."""
-    with debug.ignoring(OSError):
-        return Path("/etc/os-release").read_text(errors="replace")
-    return ""
-
-
-def is_like_debian(release: str) -> bool:
-    """Whether the system with this os-release has Debian's packages, paths and users. ./halab asks the same."""
-    return re.search(r"^ID(_LIKE)?=.*(debian|ubuntu)", release, re.MULTILINE) is not None
-
-
-@cache
-def in_use() -> bool:
-    """Whether this host's tools are the tree's, or will be once it is made."""
-    return not is_like_debian(os_release())
+#: Where Debian has the modules of fence_virtd, below its root.
+FENCE_MODULES = "usr/lib/x86_64-linux-gnu/fence-virt"
 
 
 @cache
 def _digest() -> str:
-    sources = (PACKAGES, ENTER, _HERE.parent / "host/packages/own_tools.py", _HERE / "debian/deb.py")
+    sources = (PACKAGES, ENTER, _HERE / "debian/deb.py", _HERE.parent / "host/equipment/finishing.py")
     return hashlib.sha256(b"".join(source.read_bytes() for source in sources)).hexdigest()[:12]
 
 
@@ -59,7 +42,7 @@ def made_folders() -> list[Path]:
 
 
 def folder() -> Path:
-    """The folder with the tree in root/, and a script for each of its programs that the host may call in bin/.
+    """The folder with the tree in root/, and scripts that start its programs from the host in bin/ and spare/.
 
     Until an `up` has made the wanted one, that of another version serves. So `status` and `down` need no mirror.
     """
@@ -67,14 +50,20 @@ def folder() -> Path:
     return wanted if wanted.exists() else next(iter(made_folders()), wanted)
 
 
+def are_made() -> bool:
+    """Whether the cache has the tools of any version of halab."""
+    return folder().exists()
+
+
 def root() -> Path:
-    """Where the tools' own files are: the tree, or the host's root."""
-    return folder() / "root" if in_use() else Path("/")
+    """The tree."""
+    return folder() / "root"
 
 
-def search_path() -> list[str]:
-    """The folders that precede the caller's PATH."""
-    return [str(folder() / "bin")] if in_use() else []
+def around(path: str) -> str:
+    """This value of PATH with halab's tools before it. The spare ones follow it, and serve where the host has none."""
+    tools = folder()
+    return os.pathsep.join([str(tools / "bin"), path, str(tools / "spare")])
 
 
 def entering(*shared: Path | str) -> list[str]:
@@ -82,6 +71,4 @@ def entering(*shared: Path | str) -> list[str]:
 
     The command sees halab's cache and the `shared` paths as they are on the host. enter.sh says what else it sees.
     """
-    if not in_use():
-        return []
     return ["sh", str(ENTER), str(folder()), str(cache_root()), *map(str, shared), "--"]

@@ -22,6 +22,13 @@ mount -n -t overlay "halab-tools:${tools##*/}" -o lowerdir=../root,upperdir=uppe
 # Otherwise the new root would contain itself, by way of the cache.
 mount -n --make-unbindable "$tools/entered"
 
+for file in /etc/hosts /etc/resolv.conf; do
+    [ ! -e $file ] || cp -L $file root$file
+done
+for file in /etc/ssl/certs/ca-certificates.crt /etc/pki/tls/certs/ca-bundle.crt /etc/ssl/ca-bundle.pem; do
+    [ ! -e $file ] || install -D -m 0644 $file root/etc/ssl/certs/ca-certificates.crt
+done
+
 share() {
     [ -e "$1" ] || return 0
     if [ -d "$1" ]; then mkdir -p "root$1"; else install -D /dev/null "root$1"; fi
@@ -44,13 +51,6 @@ while [ "$1" != -- ]; do
     shift
 done
 shift
-
-for file in /etc/hosts /etc/resolv.conf; do
-    [ ! -e $file ] || cp -L $file root$file
-done
-for file in /etc/ssl/certs/ca-certificates.crt /etc/pki/tls/certs/ca-bundle.crt /etc/ssl/ca-bundle.pem; do
-    [ ! -e $file ] || install -D -m 0644 $file root/etc/ssl/certs/ca-certificates.crt
-done
 
 cd root
 mkdir .host

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass, replace
 
-from halab import engines
+from halab import engines, tools
 from halab.admission import admission, doctor, hosts, moves, releases, sharing
 from halab.backend.interface import Backend
 from halab.backend.kinds import NodeKind
@@ -12,6 +12,8 @@ from halab.backend.selection import Choice
 from halab.components.variant import stack_file
 from halab.engines import Engine, config
 from halab.errors import RefusedError
+from halab.host.doctor import INSTALL
+from halab.host.equipment import own_tools
 from halab.overlay import ineffective
 from halab.screen.progress import Reporter
 from halab.stack import consistency, hypervisors
@@ -32,7 +34,7 @@ class Setting:
 
 
 def run(workspace: Workspace, options: UpOptions, reporter: Reporter) -> Setting:
-    """Raises RefusedError if the stack cannot come up. It changes nothing but the host's packages."""
+    """Raises RefusedError if the stack cannot come up. It changes nothing but halab's tools."""
     releases.require(workspace)
     subjects.require_sound_extensions(workspace.topology)
     choice = _choose_backend(workspace, options, reporter)
@@ -54,17 +56,20 @@ def run(workspace: Workspace, options: UpOptions, reporter: Reporter) -> Setting
 
 
 def _choose_backend(workspace: Workspace, options: UpOptions, reporter: Reporter) -> Choice:
-    """The choice needs a test of KVM, and that needs packages. So the expected backend gets the first checks."""
+    """The choice needs a test of KVM, and that needs halab's tools. So the expected backend gets the first checks."""
     own_providers = options.engine != "cli" or engines.has_plugins(workspace.project)
     asked_kind = NodeKind.named_by(workspace.topology.stack)
     if asked_kind and not asked_kind.has_pulumi_provider and not own_providers:
         raise RefusedError(f"--engine cli: {engines.NO_PLUGINS}; use --engine embedded")
     expected = hypervisors.expected(workspace, own_providers=own_providers)
+    if options.doctor and not (options.install or tools.are_made()):
+        raise RefusedError(f"--no-install: halab's tools are not set up; nothing was created; run {INSTALL}")
     _refuse_early(workspace, expected, options, reporter)
     if options.doctor:
         doctor.require(expected, options.install, reporter.console, is_first_up=not workspace.checkpoint.exists())
+    own_tools.require()
     choice = hypervisors.choose(workspace, own_providers=own_providers)
-    if options.doctor and choice.backend.host_needs != expected.host_needs:
+    if options.doctor and choice.backend.is_isolated != expected.is_isolated:
         doctor.require(choice.backend, options.install, reporter.console, is_first_up=not workspace.checkpoint.exists())
     return choice
 

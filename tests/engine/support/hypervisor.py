@@ -5,11 +5,10 @@ from __future__ import annotations
 import os
 import subprocess
 from pathlib import Path
-
-import libvirt
+from typing import Any
 
 from halab.backend.hypervisor import Hypervisor
-from halab.embedded.providers.libvirt.host import define
+from halab.embedded.providers.libvirt.host import api, define
 from halab.host.processes import Process
 from halab.host.waiting import wait_for
 
@@ -31,9 +30,9 @@ DOMAIN = """
 </domain>"""
 
 
-def with_vm(hypervisor: Hypervisor) -> libvirt.virDomain:
+def with_vm(hypervisor: Hypervisor) -> Any:
     """Starts `tiny` on the network `lab`; the connection lives as long as the domain object."""
-    connection = libvirt.open(hypervisor.uri)
+    connection = api().open(hypervisor.uri)
     connection.networkDefineXML(NETWORK).create()
     domain = define(connection, DOMAIN)
     domain.create()

@@ -11,10 +11,10 @@ import pytest
 from halab.backend.hypervisor import Hypervisor
 from halab.embedded.providers import providers
 from halab.embedded.providers.libvirt import LibvirtProvider
+from halab.embedded.providers.libvirt.host import api
 from halab.provider import Call, Created, DiffKind, Props
 from tests.engine.private_libvirt import libvirtd
 
-libvirt = pytest.importorskip("libvirt")
 POOL, VOLUME, NETWORK = "libvirt:index/pool:Pool", "libvirt:index/volume:Volume", "libvirt:index/network:Network"
 SEED, DOMAIN = "libvirt:index/cloudInitDisk:CloudInitDisk", "libvirt:index/domain:Domain"
 
@@ -80,7 +80,7 @@ def qemu(host: Hypervisor) -> Iterator[Driver]:
     driver = Driver(host.uri)
     yield driver
     driver.provider.close()
-    connection = libvirt.open(host.uri)
+    connection = api().open(host.uri)
     left = [
         one.name()
         for listed in (connection.listAllDomains(), connection.listAllNetworks(), connection.listAllStoragePools())

@@ -10,6 +10,7 @@ from pathlib import Path
 
 from halab.snapshot.passphrase import VARIABLE
 from tests.engine import installation
+from tests.learned import lend_tools
 
 PASSPHRASE = "ours"
 
@@ -19,7 +20,7 @@ def new_installation(stack: str = "collapsed") -> Iterator[tuple[Callable[..., s
     """Gives a function that runs a halab without state and images, and its folder. Its cloud is down afterwards."""
     with tempfile.TemporaryDirectory(prefix="hl", dir="/var/tmp") as name:
         folder = Path(name)
-        settings = {"HALAB_STATE": f"{folder}/s", "HALAB_CACHE": f"{folder}/c", "HALAB_STACK": stack}
+        settings = {"HALAB_STATE": f"{folder}/s", "HALAB_CACHE": str(lend_tools(folder / "c")), "HALAB_STACK": stack}
         settings[VARIABLE] = PASSPHRASE
         halab = partial(installation.run, installation.install(folder) / "bin/halab", cwd=folder, **settings)
         try:

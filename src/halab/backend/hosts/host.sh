@@ -127,6 +127,7 @@ tunnel() { # BRIDGE VNI [ADDRESS]
 
 # BRIDGES: NAME=[ADDRESS] ..., the cloud's first; OWN_BRIDGES: "yes" where no libvirt makes them; ADDRESS, PEERS, PORT
 # and MTU: of the tunnels; FENCE_PORT, FENCE_KEY (base64) and FENCE_CONFIG; RELAYS: PORT=ADDRESS:PORT ...
+# FENCE_MODULES: the folder of those of fence_virtd, if it is not the host's.
 attach() {
     local entry vni=0 wanted=() first=${BRIDGES%% *} modules
     install -d -m 0700 "$folder"
@@ -142,7 +143,8 @@ RULES
         tunnel "${entry%=*}" $((++vni)) "${entry#*=}"
     done
     if [ -n "$FENCE_KEY" ]; then
-        modules=$(compgen -G '/usr/lib/*/fence-virt' || compgen -G '/usr/lib*/fence-virt') || fail "fence_virtd is not installed"
+        modules=${FENCE_MODULES:-$(compgen -G '/usr/lib/*/fence-virt' || compgen -G '/usr/lib*/fence-virt')} ||
+            fail "fence_virtd is not installed"
         base64 -d <<<"$FENCE_KEY" >"$folder/key"
         printf '%s' "${FENCE_CONFIG//@MODULES@/${modules%%$'\n'*}}" >"$folder/fence_virt.conf"
         # A daemon does not hear a new bridge of the same name.

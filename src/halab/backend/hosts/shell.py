@@ -9,10 +9,11 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Self
 
-from halab import children
+from halab import children, tools
 from halab.components.variant.hosts import is_remote
 from halab.embedded.providers.libvirt.ssh import SSH, login
 from halab.errors import HalabError
+from halab.host.equipment import own_tools
 
 _SCRIPT = Path(__file__).with_name("host.sh")
 _AS_ROOT = 'if [ "$(id -u)" = 0 ]; then exec {program}; else exec sudo -n {program}; fi'
@@ -90,7 +91,15 @@ def run(uri: str, action: str, **variables: object) -> str:
 
 def as_root(uri: str, script: str) -> str:
     """Run a bash script as root on the host, and return its output. Raises HostError."""
-    return command(uri, _AS_ROOT.format(program="bash -s"), f"PATH=$PATH:/usr/sbin:/sbin\n{script}")
+    settings = "PATH=$PATH:/usr/sbin:/sbin\n" if is_remote(uri) else _own_tools()
+    return command(uri, _AS_ROOT.format(program="bash -s"), settings + script)
+
+
+def _own_tools() -> str:
+    """The variables with which a script on this machine uses halab's tools. sudo passes none on."""
+    own_tools.require()
+    modules = tools.root() / tools.FENCE_MODULES
+    return f"PATH={shlex.quote(children.search())}\nFENCE_MODULES={shlex.quote(str(modules))}\n"
 
 
 def each[T, R](work: Callable[[T], R], items: Iterable[T]) -> list[R]:

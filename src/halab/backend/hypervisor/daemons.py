@@ -9,8 +9,8 @@ import time
 import uuid
 from pathlib import Path
 
-from halab import children, debug, tools
-from halab.backend.hypervisor import container
+from halab import children, debug
+from halab.backend.hypervisor import container, programs
 from halab.backend.hypervisor.namespaces import inside, tail
 from halab.backend.hypervisor.paths import HypervisorError, Paths
 from halab.host import apparmor
@@ -26,6 +26,8 @@ START_LIMIT = 60.0
 _VIRTLOGD_CONF = 'max_size = 8388608\nmax_backups = 2\nlog_outputs = "3:file:/var/log/libvirt/virtlogd.log"\n'
 #: An init needs what AppArmor's profile for containers forbids.
 _LXC_CONF = 'security_driver = "none"\n'
+
+_PROFILES = ("/etc/apparmor.d/usr.sbin.libvirtd", "/etc/apparmor.d/usr.lib.libvirt.virt-aa-helper")
 
 #: bash keeps the lock while its command runs, but does not pass it on. Without `exit`, bash would exec the command.
 _KEEP_LOCKED = 'lock=$1; shift; "$@" {lock}>&-; exit "$?"'
@@ -59,11 +61,11 @@ def libvirtd_conf(stack: str) -> str:
     )
 
 
-def qemu_conf(user: str, gid: int, *, confined: bool = True) -> str:
+def qemu_conf(user: str, gid: int, security_driver: str = "") -> str:
     """The text of qemu.conf. QEMU runs as `user`, who owns a VM's files only while that VM runs.
 
-    `cgroup_controllers` is empty, so that nothing depends on systemd or on a writable cgroup tree. If `confined`,
-    libvirt uses AppArmor or SELinux where the host has it.
+    `cgroup_controllers` is empty, so that nothing depends on systemd or on a writable cgroup tree. Without a
+    `security_driver`, libvirt uses AppArmor or SELinux where the host has it.
     """
     return "\n".join(
         [
@@ -75,19 +77,17 @@ def qemu_conf(user: str, gid: int, *, confined: bool = True) -> str:
             'stdio_handler = "logd"',
             'vnc_listen = "127.0.0.1"',
             "max_core = 0",
-            *([] if confined else ['security_driver = "none"']),
+            *([f'security_driver = "{security_driver}"'] if security_driver else []),
             "",
         ]
     )
 
 
-def qemu_gid() -> int:
-    """The group qemu runs as: the primary group of libvirt-qemu (kvm on Debian and Ubuntu)."""
-    with debug.ignoring(FileNotFoundError):
-        for account in (tools.root() / "etc/passwd").read_text(errors="replace").splitlines():
-            if account.startswith(f"{QEMU_USER}:"):
-                return int(account.split(":")[3])
-    raise HypervisorError(f"no user {QEMU_USER}: its package is missing; run halab doctor")
+def _security_driver(paths: Paths, *, containers: bool) -> str:
+    """A host's policy for SELinux is written for the host's libvirt, and not for that of halab's tools."""
+    if programs.are_own(paths):
+        return "apparmor" if apparmor.is_enabled() and not containers else "none"
+    return "none" if paths.unconfined.exists() else ""
 
 
 def lay_out(paths: Paths, *, containers: bool) -> None:
@@ -103,11 +103,11 @@ def lay_out(paths: Paths, *, containers: bool) -> None:
     for folder in (paths.lib / "dnsmasq", paths.log / "qemu", paths.run / "lock"):
         folder.mkdir(exist_ok=True)
     paths.cache.mkdir(parents=True, exist_ok=True)
-    # The host's policy is written for the host's libvirt, and not for that of halab's tools.
-    is_confined = not (paths.unconfined.exists() or tools.in_use())
+    if programs.are_own(paths):
+        paths.own_tools.touch()
     for name, text in {
-        "libvirtd.conf": libvirtd_conf(paths.stack),
-        "qemu.conf": qemu_conf(QEMU_USER, qemu_gid(), confined=is_confined),
+        paths.libvirtd_conf.name: libvirtd_conf(paths.stack),
+        "qemu.conf": qemu_conf(QEMU_USER, programs.qemu_gid(paths), _security_driver(paths, containers=containers)),
         "virtlogd.conf": _VIRTLOGD_CONF,
     }.items():
         write(paths.etc / name, text.encode())
@@ -136,7 +136,7 @@ def start_daemon(paths: Paths, holder: Process, program: str, lock: int) -> None
         "env",
         # polkit, machined and firewalld of the host must not be asked about this stack
         "DBUS_SYSTEM_BUS_ADDRESS=unix:path=/run/no-bus-in-this-namespace",
-        *(apparmor.without_profiles(paths.root) if paths.driver == "lxc" or tools.in_use() else ()),
+        *_own_policy(paths),
         *(_scheduling(holder) if paths.driver == "qemu" else ()),
         program,
         "--daemon",
@@ -165,6 +165,29 @@ def start_daemon(paths: Paths, holder: Process, program: str, lock: int) -> None
         raise HypervisorError(
             f"{program} of stack {paths.stack} did not start ({launch.returncode}): {tail(log)}; {tail(daemon_log)}"
         )
+
+
+def _own_policy(paths: Paths) -> list[str]:
+    """The words before a daemon's command that put it into the stack's namespace for AppArmor's profiles."""
+    if programs.are_own(paths):
+        return apparmor.entering_namespace(paths.root)
+    needs_namespace = paths.driver == "lxc" and children.which("aa-exec") is not None
+    return apparmor.entering_namespace(paths.root) if needs_namespace else []
+
+
+def load_profiles(paths: Paths, holder: Process) -> None:
+    """Load Debian's AppArmor profiles for libvirt into the stack's namespace. libvirtd then adds one for each VM there.
+
+    It does nothing for containers, and nothing for the host's libvirt, which has the host's profiles. Raises
+    HypervisorError.
+    """
+    if not (apparmor.is_enabled() and paths.driver == "qemu" and programs.are_own(paths)):
+        return
+    load = ["apparmor_parser", "--replace", "--write-cache", "--cache-loc", "/var/cache/libvirt/apparmor", *_PROFILES]
+    loaded = children.ask([*inside(holder), *_own_policy(paths), *load])
+    if loaded.returncode:
+        said = " ".join(loaded.stderr.split())
+        raise HypervisorError(f"stack {paths.stack}: AppArmor does not take libvirt's profiles: {said}")
 
 
 def _scheduling(holder: Process) -> tuple[str, ...]:

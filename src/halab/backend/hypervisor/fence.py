@@ -11,6 +11,7 @@ from pathlib import Path
 from halab import children, debug, tools
 from halab.backend.hypervisor.namespaces import tail
 from halab.backend.hypervisor.paths import HypervisorError, Paths
+from halab.host.equipment import own_tools
 from halab.host.files import write
 from halab.host.processes import Process, end, processes_with
 from halab.host.waiting import wait_for
@@ -87,15 +88,6 @@ def _target(link: Path) -> str:
         return ""
 
 
-def module_path() -> Path:
-    """The folder of fence_virtd's modules, as the daemon sees it."""
-    root = tools.root()
-    folders = sorted(root.glob("usr/lib/*/fence-virt")) or sorted(root.glob("usr/lib*/fence-virt"))
-    if not folders:
-        raise HypervisorError("no modules of fence_virtd in /usr/lib/*/fence-virt: run halab doctor")
-    return "/" / folders[0].relative_to(root)
-
-
 @dataclass(frozen=True, slots=True)
 class Fence:
     """The fence daemon of one stack, which fences through the libvirtd at `uri`.
@@ -161,11 +153,14 @@ class Fence:
         for folder in (self.paths.keys, self.paths.fence, self.paths.log):
             folder.mkdir(exist_ok=True, mode=0o700)
         write(self.key_file, config.key)
-        write(self.config_file, render(config, self.key_file, self.uri, module_path()).encode())
+        write(self.config_file, render(config, self.key_file, self.uri, Path("/", tools.FENCE_MODULES)).encode())
 
     def start(self, prefix: Sequence[str]) -> None:
         """Start or restart the daemon with the files that `configure` has written. Returns when it listens."""
         self.stop()
+        if not prefix:
+            own_tools.require()
+            self._name_modules(tools.root() / tools.FENCE_MODULES)
         detached = children.detached(f"fencing of {self.paths.stack}")
         command = [*detached, *prefix, "setsid", "--fork", "fence_virtd", "-F", "-f", str(self.config_file)]
         command += ["-p", str(self.paths.fence / "pid")]
@@ -179,6 +174,11 @@ class Fence:
             self.stop()
             awaited = f"waited {START_LIMIT:.0f} s for udp/{self.setting('port')}"
             raise HypervisorError(f"fence_virtd of stack {self.paths.stack}: {awaited}, {seen}: {tail(self.log)}")
+
+    def _name_modules(self, folder: Path) -> None:
+        """Outside the tools' tree, the path of the daemon's modules changes with the version of halab."""
+        line = f"module_path = {_quoted(folder)};"
+        write(self.config_file, re.sub(r"module_path = .*", lambda _: line, self.config_file.read_text()).encode())
 
     def listening(self) -> bool:
         """Whether the daemon's own socket is bound; others in its network namespace may have one on the same port."""

@@ -16,7 +16,7 @@ from pathlib import Path
 
 from halab import children, debug
 from halab.backend.hypervisor import host_link
-from halab.backend.hypervisor.daemons import START_LIMIT, answers, lay_out, qemu_gid, start_daemon
+from halab.backend.hypervisor.daemons import START_LIMIT, answers, lay_out, load_profiles, start_daemon
 from halab.backend.hypervisor.egress import Egress
 from halab.backend.hypervisor.fence import Fence, FenceConfig
 from halab.backend.hypervisor.leftovers import drop_groups, files, mounts
@@ -30,6 +30,7 @@ from halab.backend.hypervisor.namespaces import (
 )
 from halab.backend.hypervisor.paths import HypervisorError, Paths
 from halab.host import apparmor, freezer
+from halab.host.equipment import own_tools
 from halab.host.files import write
 from halab.host.probe import virt_type
 from halab.host.processes import Process, end, namespace_processes, stack_processes
@@ -84,6 +85,7 @@ class Hypervisor:
             raise HypervisorError(
                 f"the embedded hypervisor of stack {self.paths.stack} needs root: run as root, or use a system libvirtd"
             )
+        own_tools.require()
         with self._locked() as lock:
             self._end_orphans()
             self._forget_earlier_boot()
@@ -97,10 +99,11 @@ class Hypervisor:
                 self.fence.start(inside(holder))
 
     def leave_unconfined(self) -> None:
-        """Give the stack's VMs no AppArmor profile, from the next start of libvirtd until the stack is removed.
+        """Keep the stack's VMs out of the host's AppArmor profiles, until the stack is removed.
 
         libvirt names a profile after the VM's UUID, and a fork's VMs have the original's UUIDs. Starting one would
-        rewrite the original's profile, and stopping it would unload that profile.
+        rewrite the original's profile, and stopping it would unload that profile. This matters only to a hypervisor of
+        the host's packages, since one of halab's tools has a namespace of its own for profiles.
         """
         self.paths.etc.mkdir(parents=True, exist_ok=True)
         self.paths.unconfined.touch()
@@ -240,7 +243,7 @@ class Hypervisor:
         if neighbour is None:
             self._forget_autostarts()
         try:
-            hold(self.paths, neighbour, kvm=kvm, gid=qemu_gid(), lock=lock)
+            hold(self.paths, neighbour, kvm=kvm, lock=lock)
         except HypervisorError:
             if neighbour is None or neighbour.pid in {process.pid for process in self.processes()}:
                 raise
@@ -266,6 +269,7 @@ class Hypervisor:
             self._end("libvirtd", grace=0.0)
         end(self._unknown_qemus, grace=0.0)
         delete_unnoted_bridges(self.paths, holder)
+        load_profiles(self.paths, holder)
         start_daemon(self.paths, holder, "libvirtd", lock)
         if not wait_for(lambda: answers(self.paths.socket, _HUNG), START_LIMIT, awaited="an answer of libvirtd"):
             raise HypervisorError(

@@ -55,6 +55,11 @@ bind "$HALAB_ROOT/pool" /var/lib/libvirt/images
 bind "$HALAB_ROOT/etc" /etc/libvirt
 bind "$HALAB_ROOT/log" /var/log/libvirt
 bind "$HALAB_CACHE" /var/cache/libvirt
+# With halab's tools, the VMs' AppArmor profiles are the stack's own, and outlast this namespace as the VMs do.
+if [ -e "$HALAB_ROOT/etc/own-tools" ]; then
+    cp -RT /etc/apparmor.d/libvirt "$HALAB_ROOT/run/profiles"
+    bind "$HALAB_ROOT/run/profiles" /etc/apparmor.d/libvirt
+fi
 ip link set lo up
 # last: this is what a member of the stack is known by
 bind "$HALAB_ROOT/run" /run

@@ -8,6 +8,7 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from halab import children, debug, tools
+from halab.backend.hypervisor import programs
 from halab.backend.hypervisor.paths import HypervisorError, Paths
 from halab.host.processes import Process
 
@@ -18,8 +19,16 @@ _OUTSIDE = "run/host-network"
 
 def inside(process: Process) -> list[str]:
     """The words before a command that make it run in the mount and network namespaces of `process`."""
-    words = ["nsenter", "--target", str(process.pid), "--mount", "--net", "--"]
-    return [*words, "/usr/bin/env", "PATH=/usr/sbin:/usr/bin"] if tools.in_use() else words
+    return [
+        "nsenter",
+        "--target",
+        str(process.pid),
+        "--mount",
+        "--net",
+        "--",
+        "/usr/bin/env",
+        "PATH=/usr/sbin:/usr/bin",
+    ]
 
 
 def in_network(process: Process) -> list[str]:
@@ -27,12 +36,11 @@ def in_network(process: Process) -> list[str]:
     return ["nsenter", "--target", str(process.pid), "--net", "--"]
 
 
-def hold(paths: Paths, neighbour: Process | None, *, kvm: bool, gid: int, lock: int) -> None:
+def hold(paths: Paths, neighbour: Process | None, *, kvm: bool, lock: int) -> None:
     """Start a holder in a new mount namespace. It joins the network namespace of `neighbour`, or gets a new one.
 
-    A stack may have several mount namespaces, since all bind the same folders. `kvm` lets QEMU, which runs in the group
-    `gid`, use /dev/kvm. `lock` is the descriptor of a locked file. It stays locked until the holder is ready, even if
-    this process dies.
+    A stack may have several mount namespaces, since all bind the same folders. `kvm` lets QEMU use /dev/kvm. `lock` is
+    the descriptor of a locked file. It stays locked until the holder is ready, even if this process dies.
     """
     join_neighbour = in_network(neighbour) if neighbour else []
     new_network = [] if neighbour else ["--net"]
@@ -46,7 +54,7 @@ def hold(paths: Paths, neighbour: Process | None, *, kvm: bool, gid: int, lock: 
         "slave",
         *new_network,
         "--",
-        *tools.entering(paths.state, SETUP.parent),
+        *(tools.entering(paths.state, SETUP.parent) if programs.are_own(paths) else ()),
         str(SETUP),
     ]
     log = paths.log / "namespace.log"
@@ -56,7 +64,7 @@ def hold(paths: Paths, neighbour: Process | None, *, kvm: bool, gid: int, lock: 
         "HALAB_CACHE": str(paths.cache),
         "HALAB_HOLDER": f"halab-stack-{paths.stack}",
         "HALAB_KVM": "yes" if kvm else "no",
-        "HALAB_QEMU_GID": str(gid),
+        "HALAB_QEMU_GID": str(programs.qemu_gid(paths)),
         "HALAB_LOCK": str(lock),
     }
     with log.open("wb") as out:

@@ -128,13 +128,22 @@ class Paths:
         return self.root.parent / f".{self.stack}.lock"
 
     @property
+    def libvirtd_conf(self) -> Path:
+        return self.etc / "libvirtd.conf"
+
+    @property
+    def own_tools(self) -> Path:
+        """If this file exists, the stack's hypervisor is that of halab's tools (programs.py)."""
+        return self.etc / "own-tools"
+
+    @property
     def lxc_conf(self) -> Path:
         """The configuration of libvirt's LXC driver. Only a stack of containers has this file."""
         return self.etc / "lxc.conf"
 
     @property
     def unconfined(self) -> Path:
-        """If this file exists, the stack's VMs get no AppArmor profile."""
+        """If this file exists, a hypervisor of the host's packages gives the stack's VMs no AppArmor profile."""
         return self.etc / "unconfined"
 
     @property

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import base64
 import hashlib
 import http.client
 import lzma
@@ -14,8 +15,9 @@ from dataclasses import dataclass
 from functools import cache
 from pathlib import Path
 from urllib.error import HTTPError, URLError
+from urllib.parse import unquote, urlsplit
 
-from . import SetupError, packages, signature
+from . import SetupError, hosts_apt, packages, signature
 from .packages import Package
 
 #: The keys of the archives of Debian 12 and 13, and of their security updates, from the package debian-archive-keyring.
@@ -25,6 +27,8 @@ _INDEX = "main/binary-amd64/Packages.xz"
 _AUTHORITIES = ("/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt", "/etc/ssl/ca-bundle.pem")
 _TIMEOUT = 60
 _TRIES = 3
+#: Seconds for an archive that may or may not be a mirror to answer.
+_TRIAL_TIMEOUT = 15
 _DISTRUSTED = "nothing of it is used; run the command again, or name another mirror in HALAB_MIRROR"
 
 
@@ -37,22 +41,33 @@ class Mirror:
     #: The address of the folder that has dists/ and pool/.
     url: str
     keyring: Path = DEBIAN_KEYS
+    #: Further archives that may have the security updates.
+    security: tuple[str, ...] = ()
 
     @classmethod
-    def configured(cls) -> Mirror:
-        """The mirror of $HALAB_MIRROR. Raises SetupError if that names none."""
+    def configured(cls, suite: str) -> Mirror:
+        """The mirror of $HALAB_MIRROR, or else the first that the host's apt knows and that has the suite.
+
+        Raises SetupError if there is none.
+        """
         url = os.environ.get("HALAB_MIRROR", "")
-        if not re.match(r"https?://[^/]|(file|copy):/", url):
-            raise SetupError(
-                f"HALAB_MIRROR: {_without_login(url)!r}: this host gets halab's tools from a Debian mirror, whose "
-                "address is needed, like http://HOST/debian (docs/install.md)"
-            )
-        return cls(re.sub(r"^(file|copy):/+", "file:///", url).rstrip("/"))
+        if re.match(r"https?://[^/]|(file|copy):/", url):
+            return cls(re.sub(r"^(file|copy):/+", "file:///", url).rstrip("/"))
+        seen = "this host's apt knows none"
+        for candidate in () if url else hosts_apt.mirrors():
+            try:
+                cls(candidate)._release(candidate, suite, is_trial=True)
+            except SetupError as error:
+                seen = str(error).partition("; ")[0]
+                continue
+            return cls(candidate, security=tuple(hosts_apt.security_archives()))
+        rule = f"the address of a Debian mirror with {suite} is needed, like http://HOST/debian"
+        raise SetupError(f"HALAB_MIRROR: {_without_login(url)!r}: {rule}" + ("" if url else f" ({seen})"))
 
     def packages(self, suite: str) -> dict[str, Package]:
-        """The suite's packages by name, with its security updates if they are in or beside the mirror."""
+        """The suite's packages by name, with its security updates if an archive has them."""
         found = list(self._index(self.url, suite))
-        for archive in (f"{self.url}-security", self.url):
+        for archive in (f"{self.url}-security", self.url, *self.security):
             try:
                 found += self._index(archive, f"{suite}-security")
             except _AbsentError:
@@ -60,14 +75,20 @@ class Mirror:
             break
         return packages.newest(found)
 
-    def _index(self, archive: str, suite: str) -> Iterator[Package]:
+    def _release(self, archive: str, suite: str, *, is_trial: bool = False) -> str:
+        """The suite's description, which Debian has signed."""
         url = f"{archive}/dists/{suite}/InRelease"
-        release = signature.signed_text(_fetch(url), signature.keys(self.keyring.read_bytes()))
+        message = _fetch(url, 1, _TRIAL_TIMEOUT) if is_trial else _fetch(url)
+        release = signature.signed_text(message, signature.keys(self.keyring.read_bytes()))
         if release is None:
             raise SetupError(f"{_without_login(url)} has no valid signature of Debian's; {_DISTRUSTED}")
+        return release
+
+    def _index(self, archive: str, suite: str) -> Iterator[Package]:
+        release = self._release(archive, suite)
         listed = re.search(rf"^ ([0-9a-f]{{64}}) +\d+ {_INDEX}$", release, re.MULTILINE)
         if f"Codename: {suite}" not in release.splitlines() or listed is None:
-            raise SetupError(f"{_without_login(url)} does not describe {suite} for amd64; {_DISTRUSTED}")
+            raise SetupError(f"{_without_login(archive)} does not describe {suite} for amd64; {_DISTRUSTED}")
         index = _fetch_checked(f"{archive}/dists/{suite}/{_INDEX}", listed[1])
         return packages.read(lzma.decompress(index).decode(), archive)
 
@@ -91,11 +112,10 @@ def _fetch_checked(url: str, sha256: str) -> bytes:
     return content
 
 
-def _fetch(url: str) -> bytes:
-    """urllib takes its proxies from the environment."""
-    for _ in range(_TRIES):
+def _fetch(url: str, tries: int = _TRIES, timeout: float = _TIMEOUT) -> bytes:
+    for _ in range(tries):
         try:
-            with urllib.request.urlopen(url, timeout=_TIMEOUT, context=_tls()) as answer:
+            with _opener(url).open(_request(url), timeout=timeout) as answer:
                 return bytes(answer.read())
         except (OSError, ValueError, http.client.HTTPException) as error:
             reason = error.reason if isinstance(error, URLError) else error
@@ -104,6 +124,24 @@ def _fetch(url: str) -> bytes:
                 break
     failure = _AbsentError if is_absent else SetupError
     raise failure(f"{_without_login(url)}: {reason}; check HALAB_MIRROR and the proxy, then run the command again")
+
+
+def _opener(url: str) -> urllib.request.OpenerDirector:
+    """As for apt, a proxy in apt.conf goes before one in the environment."""
+    of_apt = hosts_apt.proxy_for(url)
+    proxies = urllib.request.getproxies()
+    if of_apt is not None:
+        proxies = {"http": of_apt, "https": of_apt} if of_apt else {}
+    tls = urllib.request.HTTPSHandler(context=_tls())
+    return urllib.request.build_opener(urllib.request.ProxyHandler(proxies), tls)
+
+
+def _request(url: str) -> urllib.request.Request:
+    request = urllib.request.Request(_without_login(url))
+    login = unquote(urlsplit(url).netloc.rpartition("@")[0])
+    if login:
+        request.add_unredirected_header("Authorization", f"Basic {base64.b64encode(login.encode()).decode()}")
+    return request
 
 
 @cache

@@ -16,7 +16,8 @@ from . import deb, packages
 from .mirror import Mirror, download
 from .packages import Package
 
-_LIBRARIES = "usr/lib/x86_64-linux-gnu"
+LIBRARIES = "usr/lib/x86_64-linux-gnu"
+LOADER = f"{LIBRARIES}/ld-linux-x86-64.so.2"
 #: A whole tree has this file beside it, with a line for each package and its version.
 LISTING = "packages"
 _DOWNLOADS_AT_ONCE = 6
@@ -85,14 +86,13 @@ def _fill(root: Path, chosen: Sequence[Package], downloads: Path, say: Callable[
                 say(f"  {done >> 20} of {total >> 20} MiB, {count} of {len(chosen)} packages")
 
 
-def loaded(root: Path, program: str) -> str:
+def loaded(root: Path, program: str, loader: str = LOADER) -> str:
     """The shell words that run a program of the tree with the tree's libraries, but among the host's files.
 
     The program believes itself to be the script that has these words. That is how a Python finds its environment.
     """
-    libraries = root / _LIBRARIES
-    loader = [str(libraries / "ld-linux-x86-64.so.2"), "--inhibit-cache", "--library-path", str(libraries)]
-    return f'{shlex.join(loader)} --argv0 "$0" {shlex.quote(str(root / program))}'
+    words = [str(root / loader), "--inhibit-cache", "--library-path", str(root / LIBRARIES)]
+    return f'{shlex.join(words)} --argv0 "$0" {shlex.quote(str(root / program))}'
 
 
 def write_starter(file: Path, words: str) -> None:

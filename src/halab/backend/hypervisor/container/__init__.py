@@ -8,18 +8,15 @@ import sys
 from functools import cache
 from pathlib import Path
 
-from halab import children, tools
+from halab import children
 from halab.backend.hypervisor.paths import Paths
+from halab.backend.hypervisor.programs import are_own
 
 _HERE = Path(__file__).parent
-_EMULATORS = ("/usr/lib/libvirt/libvirt_lxc", "/usr/libexec/libvirt_lxc")
+#: The program that supervises a container.
+_EMULATOR = "/usr/lib/libvirt/libvirt_lxc"
 #: The cgroup controllers that libvirt requires for a container.
 _CONTROLLERS = ("memory", "devices", "cpuacct")
-
-
-def emulator() -> str:
-    """The path of libvirt_lxc, which supervises a container; "" if the LXC driver is not installed."""
-    return next((path for path in _EMULATORS if (tools.root() / path.lstrip("/")).exists()), "")
 
 
 def programs(paths: Paths) -> dict[str, bytes]:
@@ -29,8 +26,8 @@ def programs(paths: Paths) -> dict[str, bytes]:
     """
     settings = {
         "HALAB_ROOT": os.path.realpath(paths.root),
-        "PYTHON": "/usr/bin/python3" if tools.in_use() else os.path.realpath(sys.executable),
-        "EMULATOR": emulator() or _EMULATORS[0],
+        "PYTHON": "/usr/bin/python3" if are_own(paths) else os.path.realpath(sys.executable),
+        "EMULATOR": _EMULATOR,
     }
     text = "".join(f"{name}={shlex.quote(path)}\n" for name, path in settings.items())
     names = ("start.sh", "init.sh", "mount-shared.sh", "cpuset.sh", "idmap.py", "cgroup2.py")

@@ -1,4 +1,4 @@
-"""libvirt's Python binding on a host that cannot load libvirt's library: a helper process makes the calls.
+"""libvirt's binding. Only the Python of halab's tools can load their libvirt, so a helper process makes the calls.
 
 The stand-ins here take the same calls as the binding's modules and objects, but no functions as arguments.
 """
@@ -25,7 +25,7 @@ _PROTOCOL = 5
 class LibvirtError(Exception):
     """The binding's libvirtError. `details` begin with its code, its domain and its message."""
 
-    def __init__(self, text: str, details: Sequence[Any] | None) -> None:
+    def __init__(self, text: str, details: Sequence[Any] | None = None) -> None:
         super().__init__(text)
         self._details = details or (None, None, None)
 

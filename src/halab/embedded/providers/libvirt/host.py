@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-import importlib
+import os
 import re
 import threading
 import time
@@ -10,12 +10,16 @@ from collections import defaultdict
 from collections.abc import Callable
 from functools import cache
 from typing import Any
+from urllib.parse import parse_qs, urlsplit
 
 from halab import debug, tools
 from halab.embedded.providers.libvirt import helper, ssh
+from halab.host.equipment import own_tools
 from halab.provider import Call, ProviderError
 
 REFRESH_LIMIT = 120.0
+#: Where a system libvirt listens: its monolithic daemon, and its modular one for QEMU.
+SYSTEM_SOCKETS = ("/run/libvirt/libvirt-sock", "/run/libvirt/virtqemud-sock")
 
 _loading = threading.Lock()
 _CHILD = re.compile(
@@ -24,26 +28,25 @@ _CHILD = re.compile(
 
 
 def api(module: str = "libvirt") -> Any:
-    """That module of libvirt's binding, loaded on first use so that a preview needs no library and no daemon."""
+    """That module of libvirt's binding, loaded on first use so that a preview needs no tools and no daemon."""
     with _loading:
         return _loaded(module)
 
 
 @cache
 def _loaded(module: str) -> Any:
-    if tools.in_use():
-        return helper.Module(_helper(), module)
-    # libvirt would print each error that it also raises.
-    importlib.import_module("libvirt").registerErrorHandler(lambda _context, _error: None, None)
-    return importlib.import_module(module)
+    return helper.Module(_helper(), module)
 
 
 @cache
 def _helper() -> helper.Helper:
-    python = tools.root() / tools.PYTHON
-    if not python.exists():
-        raise NoLibvirtError("halab's tools are not set up on this host")
-    return helper.Helper(python)
+    own_tools.require()
+    return helper.Helper(tools.root() / tools.PYTHON)
+
+
+# Two processes on one stream would get each other's answers.
+os.register_at_fork(after_in_child=_loaded.cache_clear)
+os.register_at_fork(after_in_child=_helper.cache_clear)
 
 
 class NoLibvirtError(ProviderError):
@@ -66,6 +69,8 @@ class Host:
 
     def connection(self) -> Any:
         """The live virConnect. Raises NoLibvirtError when nothing answers at the URI."""
+        if not (tools.are_made() or _may_answer(self.uri)):  # That is no reason to download the tools.
+            raise NoLibvirtError(f"libvirt at {self.uri} does not answer: it has no socket")
         libvirt = api()
         with self._lock:
             if self._connection is not None and alive(self._connection):
@@ -125,6 +130,14 @@ class Host:
                     raise ProviderError(f"storage pool {name} cannot be read: {error.get_error_message()}") from error
             if call.cancelled.wait(0.1):
                 raise ProviderError(f"cancelled while waiting for the running jobs of storage pool {name}")
+
+
+def _may_answer(uri: str) -> bool:
+    """False only for a daemon on this host that has no socket."""
+    url = urlsplit(uri)
+    if url.hostname or url.path != "/system":
+        return True
+    return any(map(os.path.exists, parse_qs(url.query).get("socket", SYSTEM_SOCKETS)))
 
 
 def find[T](lookup: Callable[[], T], absent: str) -> T | None:

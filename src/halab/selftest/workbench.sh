@@ -1,0 +1,19 @@
+#!/bin/sh
+# workbench.sh PYTHON STAND_IN PATH COMMAND...: the first program in the tests' root. PYTHON is the interpreter of halab's
+# environment. If this root lacks it, STAND_IN takes its place.
+set -eu
+python=$1 stand_in=$2 name=${2##*/}
+export PATH="$3"
+shift 3
+
+if [ "$stand_in" != "$python" ]; then
+    ln -sfn "$stand_in" "$python"
+    ln -sfn "${stand_in%/bin/*}/lib/$name" "/usr/lib/$name"
+fi
+[ -e "/usr/local/bin/$name" ] || ln -s "$python" "/usr/local/bin/$name"
+# The tests neither see the host's daemons nor leave a file among theirs.
+case $(pwd -P) in
+    /run/*) ;;
+    *) mount -n -t tmpfs -o mode=0755 tmpfs /run && mkdir /run/lock ;;
+esac
+exec "$@"
