@@ -35,6 +35,8 @@ _SBIN = ("/usr/local/sbin", "/usr/sbin", "/sbin")
 _GRACE = 30
 
 _running: list[subprocess.Popen[str]] = []
+#: The network namespace in which halab has started. Its threads visit those of clouds.
+_FIRST_NETWORK = os.open("/proc/thread-self/ns/net", os.O_RDONLY)
 
 
 def environment(**more: str) -> dict[str, str]:
@@ -104,6 +106,17 @@ def start(command: Sequence[str | Path], **options: Any) -> subprocess.Popen[Any
     if options.get("start_new_session") and (niceness := os.nice(0)) > 0:
         lower_priority(child, niceness)
     return child
+
+
+def start_outside_clouds(command: Sequence[str | Path], **options: Any) -> subprocess.Popen[Any]:
+    """As `start`, for a program that lasts as long as halab, and so must not keep a cloud's network namespace alive."""
+
+    def start_there() -> subprocess.Popen[Any]:
+        with debug.ignoring(OSError):  # Only root can have left it.
+            os.setns(_FIRST_NETWORK, os.CLONE_NEWNET)
+        return start(command, **options)
+
+    return in_thread(start_there).result()
 
 
 def lower_priority(leader: subprocess.Popen[Any], niceness: int) -> None:

@@ -35,6 +35,16 @@ class Server(Protocol):
     def drop(self) -> None: ...
 
 
+def _sessions(parent: int) -> list[int]:
+    """The processes of sshd below this one. Newer versions have two for a connection."""
+    found = []
+    with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+        for pid in map(int, Path(f"/proc/{parent}/task/{parent}/children").read_text().split()):
+            if Path(f"/proc/{pid}/comm").read_text().startswith("sshd"):
+                found += [*_sessions(pid), pid]
+    return found
+
+
 class Sshd:
     """A private OpenSSH sshd on the loopback interface."""
 
@@ -72,10 +82,9 @@ class Sshd:
 
     def drop(self) -> None:
         """Kill what serves the open connections, not the listener."""
-        children = Path(f"/proc/{self._process.pid}/task/{self._process.pid}/children").read_text().split()
-        for pid in children:
+        for pid in _sessions(self._process.pid):
             with contextlib.suppress(ProcessLookupError):
-                os.kill(int(pid), signal.SIGKILL)
+                os.kill(pid, signal.SIGKILL)
 
     def stop(self) -> None:
         self.drop()

@@ -17,6 +17,7 @@ import yaml
 from halab.embedded.engine.storage.cipher import Cipher
 from halab.project import ROOT
 from halab.selftest.checkout import copy_checkout
+from tests.learned import lend_tools
 
 pytestmark = [
     pytest.mark.thorough,
@@ -58,6 +59,7 @@ def caller() -> Iterator[Caller]:
         copy_checkout(ROOT, made.checkout)
         (made.folder / "cache/pycache").mkdir(parents=True)
         (made.folder / "cache/venv").symlink_to(Path(sys.prefix).resolve().parent)
+        lend_tools(made.folder / "cache")
         (made.folder / "s").mkdir()
         subprocess.run(["chown", "-R", f"{UID}:{UID}", name], check=True)
         yield made
@@ -101,7 +103,7 @@ def test_pulumi_install_can_use_the_venv_and_it_has_halab_s_packages(caller: Cal
     Caller(tmp_path).run("--version", HALAB_CACHE=f"{caller.folder}/cache", HALAB_STATE=f"{caller.folder}/s")
     # What `pulumi install` runs first; Python refuses a link.
     subprocess.run([sys._base_executable, "-m", "venv", "--without-pip", venv], check=True)
-    subprocess.run([venv / "bin/python", "-I", "-c", "import pulumi_libvirt, libvirt"], check=True)
+    subprocess.run([venv / "bin/python", "-I", "-c", "import pulumi_libvirt, lxml"], check=True)
 
 
 def test_new_fills_a_file_that_pulumi_stack_init_wrote_and_keeps_its_salt(caller: Caller) -> None:

@@ -59,19 +59,22 @@ def check(hypervisor: Hypervisor) -> None:
     assert hypervisor.remove() == []
 
 
-def begun_until(program: str, then: str, hypervisor: Hypervisor, folder: Path) -> subprocess.Popen[str]:
-    """A start that has come to `program`, which touches folder/there and does `then` before its work."""
-    (folder / program).write_text(f'#!/bin/sh\ntouch {folder}/there\n{then}\nexec {shutil.which(program)} "$@"\n')
+def begun_until(program: str, then: str, hypervisor: Hypervisor, folder: Path, word: str = "") -> subprocess.Popen[str]:
+    """A start that has come to `program` with that `word` in its arguments. It touches folder/there and does `then`."""
+    pause = f'case "$*" in *{word}*)\ntouch {folder}/there\n{then}\nesac'
+    (folder / program).write_text(f'#!/bin/sh\n{pause}\nexec {shutil.which(program)} "$@"\n')
     (folder / program).chmod(0o755)
     process = begun(hypervisor, "start", PATH=f"{folder}{os.pathsep}{os.environ['PATH']}")
     assert wait_for((folder / "there").exists, 60)
     return process
 
 
-@pytest.mark.parametrize("program", [pytest.param("ip", id="namespaces"), pytest.param("chrt", id="daemons")])
-def test_what_a_killed_start_still_makes_is_waited_for(hypervisor: Hypervisor, program: str, tmp_path: Path) -> None:
+@pytest.mark.parametrize(("program", "word"), [("unshare", ""), ("nsenter", "--daemon")], ids=["namespaces", "daemons"])
+def test_what_a_killed_start_still_makes_is_waited_for(
+    hypervisor: Hypervisor, program: str, word: str, tmp_path: Path
+) -> None:
     over = tmp_path / "over"
-    process = begun_until(program, f"sleep 1\ntouch {over}", hypervisor, tmp_path)
+    process = begun_until(program, f"sleep 1\ntouch {over}", hypervisor, tmp_path, word)
     process.kill()
     process.wait()
     hypervisor.start()
@@ -80,10 +83,9 @@ def test_what_a_killed_start_still_makes_is_waited_for(hypervisor: Hypervisor, p
     check(hypervisor)
 
 
-def test_a_start_killed_while_qemu_is_asked_what_it_can_do_leaves_no_question_open(
-    hypervisor: Hypervisor, tmp_path: Path
-) -> None:
-    process = begun_until("qemu-system-x86_64", "", hypervisor, tmp_path)
+def test_a_start_killed_while_qemu_is_asked_what_it_can_do_leaves_no_question_open(hypervisor: Hypervisor) -> None:
+    process = begun(hypervisor, "start")
+    assert wait_for(hypervisor._capability_probes, 60, interval=0.02)
     process.kill()
     process.wait()
     check(hypervisor)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import sys
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
@@ -73,8 +74,21 @@ def test_a_helper_that_has_died_is_an_error_with_advice(binding: Module) -> None
 def test_the_helper_ends_with_a_halab_that_is_killed() -> None:
     program = (
         "import os, sys; from halab.embedded.providers.libvirt.helper import Helper, Module\n"
-        f"helper = Helper(sys.executable); connection = Module(helper, 'libvirt').open({URI!r})\n"
+        f"helper = Helper({str(tools.root() / tools.PYTHON)!r}); connection = Module(helper, 'libvirt').open({URI!r})\n"
         "print(helper.process.pid, flush=True); os.kill(os.getpid(), 9)"
     )
     pid = int(children.ask([sys.executable, "-c", program], env=children.environment(**children.modules())).stdout)
     assert wait_for(lambda: not Path(f"/proc/{pid}/cwd").exists(), 30)
+
+
+@pytest.mark.skipif(os.geteuid() != 0, reason="namespaces are made as root")
+def test_a_helper_that_is_started_within_a_clouds_network_is_outside_it() -> None:
+    def start_within() -> Helper:
+        os.unshare(os.CLONE_NEWNET)
+        return Helper(tools.root() / tools.PYTHON)
+
+    helper = children.in_thread(start_within).result()
+    with helper.process:
+        network = os.readlink(f"/proc/{helper.process.pid}/ns/net")
+        helper.process.kill()
+    assert network == os.readlink("/proc/self/ns/net")

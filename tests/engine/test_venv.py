@@ -75,7 +75,7 @@ def test_one_without_packages_is_repaired_and_nothing_in_it_is_deleted(
     before = set(venv.rglob("*"))
     launch(venv)
     assert before <= set(venv.rglob("*"))
-    find_all = "from importlib.util import find_spec as f; assert f('pip') and f('pulumi') and f('libvirt')"
+    find_all = "from importlib.util import find_spec as f; assert f('pip') and f('pulumi') and f('lxml')"
     subprocess.run([venv / "bin/python", "-I", "-c", find_all], check=True)
 
 

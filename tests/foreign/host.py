@@ -10,7 +10,7 @@ import os
 import shlex
 import shutil
 import subprocess
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
@@ -62,7 +62,7 @@ class ForeignHost:
 
     def run(self, script: str, *, code: int = 0) -> str:
         """What the script has printed, with its errors. It runs in a shell of root's."""
-        command = [children.which("nsenter"), "--target", str(self.pid), "--mount", "/bin/bash", "-ec"]
+        command = [children.which("nsenter"), "--target", str(self.pid), "--mount", "--net", "/bin/bash", "-ec"]
         command.append(f"cd {shlex.quote(str(self.checkout))}; {script}")
         done = children.ask(command, env=self.variables, stderr=subprocess.STDOUT)
         assert done.returncode == code, f"{script}:\n{done.stdout}"
@@ -75,12 +75,16 @@ class ForeignHost:
 
 
 @contextmanager
-def started(checkout: Path, cache: Path, **variables: str) -> Iterator[ForeignHost]:
-    """The host, which also has these two folders of this machine, and /var/tmp."""
+def started(checkout: Path, cache: Path, network: Sequence[str] = (), **variables: str) -> Iterator[ForeignHost]:
+    """The host, which also has these two folders of this machine, and /var/tmp.
+
+    `network` has the words that put it into another network namespace.
+    """
     folder = cache_root() / "foreign-host/bullseye"
     tree.make(tree.Recipe("bullseye", _PACKAGES, ("debconf", "dpkg"), _disguise), folder, Mirror(mirror()), print)
-    enter = ["unshare", "--mount", "--propagation", "slave", "sh", tools.ENTER, folder, checkout, cache, "--"]
-    with children.start([*enter, "sh", "-c", _BOOT], stdin=subprocess.PIPE, stdout=subprocess.PIPE) as holder:
+    enter = [*network, "unshare", "--mount", "--propagation", "slave", "sh", tools.ENTER, folder, checkout, cache, "--"]
+    boot = f"mount -t sysfs sysfs /sys && {_BOOT}" if network else _BOOT
+    with children.start([*enter, "sh", "-c", boot], stdin=subprocess.PIPE, stdout=subprocess.PIPE) as holder:
         assert holder.stdout.readline()
         way_out = {name: os.environ[name] for name in _WAY_OUT if name in os.environ}
         login = {"HOME": HOME, "PATH": "/usr/sbin:/usr/bin", "HALAB_MIRROR": mirror()}

@@ -15,5 +15,7 @@ mount --rbind /sys "$root/sys"
 # Anywhere but on / it would be a chroot, to which the kernel gives no user namespace.
 cd "$root"
 mount --no-mtab --move . /
+mirror=${HALAB_MIRROR:-}
 unset HOME TMPDIR "${!HALAB_@}"
+if [[ $mirror == http* ]]; then export HALAB_MIRROR=$mirror; fi
 chroot . env --chdir=/srv/halab PATH=/usr/sbin:/usr/bin "$@"

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 import os
-import re
 import subprocess
 import tempfile
 from collections.abc import Iterator
@@ -51,29 +50,22 @@ def failed(host: Path, who: str = "") -> dict[str, str]:
     }
 
 
-def test_up_installs_what_is_missing_without_a_terminal_a_home_or_git(host: Path) -> None:
-    # A libvirt whose headers the archive no longer has.
-    on(host, "apt-get -q update; apt-get -qy install libvirt0")
-    on(host, "sed -i '/^Package: libvirt0$/,/^Version/s/^Version.*/&~old/' /var/lib/dpkg/status")
+def test_halab_sets_its_tools_up_without_a_terminal_a_home_or_git_and_installs_nothing(host: Path) -> None:
+    of_apt = "find /var/lib/dpkg/status /etc/apt -type f -exec cksum {} +"
+    before = on(host, of_apt)
+    on(host, "PYTHONHOME=/none ./halab doctor --yes", 0, 2)
     # The mirror ends it where the images would begin.
-    said = on(host, "HALAB_MIRROR=file:/none PYTHONHOME=/none ./halab up --overcommit", 2)
-    assert " libvirt0=" in said
-    assert "apt-get install: " in said
+    said = on(host, "HALAB_MIRROR=file:/none ./halab up --overcommit", 2)
     assert "a mirror with dists/trixie/InRelease is needed" in said
     on(host, "./halab down")
     assert failed(host) == {}
-
-
-def test_apparmor_s_rules_let_libvirtd_start_a_container(host: Path) -> None:
-    on(host, "apt-get -qy install apparmor")
-    rules = on(host, "apparmor_parser --skip-kernel-load --preprocess /etc/apparmor.d/usr.sbin.libvirtd")
-    (emulator,) = re.findall("<emulator>(.*)</", (ROOT / "components/nodes/container.xsl").read_text())
-    assert any(map(emulator.startswith, re.findall(r"^\s*(/\S+/)\*\* \w*x\w*,", rules, re.MULTILINE)))
+    assert on(host, of_apt) == before
 
 
 def test_a_user_builds_an_image_once_the_admin_has_done_what_doctor_says(host: Path) -> None:
     on(host, "useradd --create-home --home-dir '/home/a b' --key SUB_UID_COUNT=0 dev")
     on(host, f"{USER} install -d '/home/a b/.cache/halab'; ln -s /var/cache/halab/venv '/home/a b/.cache/halab'")
+    on(host, f"{USER} ./halab doctor --yes", 2)
     for lacking in ("uidmap", "subuids"):
         mend = failed(host, USER)["image build"]
         (line,) = on(host, f"{USER} ./halab image build gateway", 2).splitlines()

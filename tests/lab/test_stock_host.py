@@ -25,6 +25,8 @@ pytestmark = [
     pytest.mark.skipif(os.geteuid() != 0, reason="namespaces are made as root"),
 ]
 ENFORCED = re.compile(r"libvirt-[0-9a-f-]{36} \(enforce\)")
+#: The same in the policy namespace of a stack.
+ENFORCED_APART = re.compile(rf":halab-\w+:(//)?{ENFORCED.pattern}")
 Seen = dict[str, Any]
 
 
@@ -83,8 +85,10 @@ def test_down_leaves_no_profile_log_or_control_group_of_a_container(embedded: di
 def test_switching_a_fork_off_leaves_the_original_confined_and_down_leaves_nothing(host: StockHost) -> None:
     seen = observe(host, "embedded_vm")["embedded_vm"]
     assert seen["speaks"]
-    assert ENFORCED.fullmatch(seen["label"])
+    assert ENFORCED_APART.fullmatch(seen["label"])
+    assert seen["user"] == 1_900_000_000
     assert seen["fork"] == "running"
+    assert ENFORCED_APART.fullmatch(seen["label of the fork"])
     assert seen["label after the fork is off"] == seen["label"]
     assert seen["left"] == seen["left of the fork"] == []
 
@@ -98,9 +102,10 @@ def test_the_manual_s_pulumi_commands_run_a_node_on_kvm_save_it_and_leave_nothin
     root.run("; ".join(preparation))
     assert "nodes: VMs on KVM" in root.run(f"{up} --skip-preview")
     # Its boot would take half of the host's only processor.
-    host.run(f"virsh -c {Paths.of('collapsed', Path('/var/lib/halab')).uri} suspend halab-collapsed-controller-1")
+    uri = Paths.of("collapsed", Path("/var/lib/halab")).uri
+    host.run(f"/var/cache/halab/tools/debian-*/bin/virsh -c {uri} suspend halab-collapsed-controller-1")
     qemu = host.run("pgrep qemu").strip()
-    assert ENFORCED.fullmatch(host.run(f"cat /proc/{qemu}/attr/current").strip())
+    assert ENFORCED_APART.fullmatch(host.run(f"cat /proc/{qemu}/attr/current").strip())
     assert "SCHED_OTHER" in host.run(f"chrt --pid {qemu}")
     save, destroy = snippets.commands("docs/guides/pulumi.md", "pulumi destroy")
     root.run(f"{save} --as-it-is")
@@ -109,8 +114,8 @@ def test_the_manual_s_pulumi_commands_run_a_node_on_kvm_save_it_and_leave_nothin
     assert host.leftovers() == []
 
 
-def test_doctor_has_installed_no_tool_of_the_tests(host: StockHost) -> None:
-    assert host.run("command -v haproxy corosync mariadbd chromium-headless-shell", 1) == ""
+def test_doctor_has_installed_no_package(host: StockHost) -> None:
+    assert host.run("command -v gcc libvirtd virsh qemu-img fence_virtd mmdebstrap", 1) == ""
 
 
 @pytest.mark.long("stock-host")

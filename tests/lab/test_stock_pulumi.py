@@ -22,7 +22,7 @@ pytestmark = [
 #: What alice's first command would download and build, if the host had a network.
 HER_CLONE_AND_CACHE = """cp -a /srv/halab ~alice/halab
 mkdir -p ~alice/.cache/halab
-ln -s /var/cache/halab/venv ~alice/.cache/halab
+ln -s /var/cache/halab/venv /var/cache/halab/tools ~alice/.cache/halab
 mv /var/cache/halab/images ~alice/.cache/halab
 chown -R alice: ~alice"""
 

@@ -77,7 +77,7 @@ def offer_another_suite(folder: Path) -> None:
         (lambda folder: publish(folder, "trixie-security", signer="stranger"), "InRelease has no valid signature"),
         (edit_release, "InRelease has no valid signature"),
         (lambda folder: (folder / "dists/trixie/InRelease").write_text("<html>Log in"), "has no valid signature"),
-        (offer_another_suite, "InRelease does not describe trixie"),
+        (offer_another_suite, "debian does not describe trixie"),
         (lambda folder: (folder / "dists/trixie" / INDEX).write_bytes(lzma.compress(b"")), "Packages.xz is damaged"),
         (lambda folder: (folder / "pool/tool_1.deb").write_bytes(DEBS[1].content()), "tool_1.deb is damaged"),
         (lambda folder: (folder / "pool/vi_1.deb").unlink(), "vi_1.deb: .*No such file"),

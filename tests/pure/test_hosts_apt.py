@@ -94,7 +94,7 @@ def test_downloads_go_through_the_proxy_with_the_mirrors_login(
         else:
             monkeypatch.setenv("http_proxy", address)
         assert list(Mirror("http://me:p%40ss@mirror.invalid/debian").packages("trixie")) == ["tool"]
-        with pytest.raises(SetupError, match="401") as refusal:
+        with pytest.raises(SetupError, match="Unauthorized") as refusal:
             Mirror("http://me:hunter2@mirror.invalid/debian").packages("trixie")
         proxy.shutdown()
     assert "hunter2" not in str(refusal.value)

@@ -128,7 +128,7 @@ def test_a_stack_gets_the_image_for_its_kind_of_node(kind: str, suffix: str, tmp
 
 def test_every_file_under_images_is_in_some_key(sources: Path) -> None:
     def every() -> dict[str, str]:
-        others = (spec.installed("tempest", sources), spec.guest_kernel(sources))
+        others = (spec.installed("tempest", sources), spec.installed("tests", sources), spec.guest_kernel(sources))
         others += (spec.root(shipped("2026.1").of_image("controller"), sources),)
         return keys(sources) | {layer.name: layer.key(sources) for layer in others}
 

@@ -177,6 +177,7 @@ def test_on_a_terminal_the_console_becomes_virsh_on_the_stack_s_libvirt_if_the_v
     virsh.chmod(0o755)
     master, terminal = pty.openpty()
     environment = {**os.environ, "PATH": f"{tmp_path}:{os.environ['PATH']}", "PYTHONPATH": f"{ROOT}:{ROOT / 'src'}"}
+    environment["HALAB_CACHE"] = str(tmp_path / "without-tools")
     done = subprocess.run(
         [sys.executable, "-P", "-c", _ATTACH, vm],
         stdin=terminal,

@@ -35,7 +35,6 @@ def host(monkeypatch: pytest.MonkeyPatch, *, kvm: bool = False, lacks: str = "")
     monkeypatch.setattr(selection, "virt_type", lambda state: Probe(kvm, "", "it boots" if kvm else "no /dev/kvm", 0))
     monkeypatch.setattr(container, "lacking", lambda images, state: lacks)
     monkeypatch.setattr(hypervisors, "SOCKETS", ())
-    monkeypatch.setattr(container, "emulator", lambda: "libvirt_lxc")
 
 
 @pytest.mark.parametrize(

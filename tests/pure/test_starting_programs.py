@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from halab import children
+from halab import children, tools
 from halab.access import ssh
 from halab.components.model.topology import derive
 from halab.components.variant import load
@@ -33,7 +33,7 @@ def test_programs_have_the_caller_s_settings_but_those_of_language_and_python(mo
 
 def test_root_s_programs_are_found_with_the_path_of_a_cron_job(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("PATH", "/usr/bin:/bin")
-    assert children.search() == "/usr/bin:/bin:/usr/local/sbin:/usr/sbin:/sbin"
+    assert children.search() == tools.around("/usr/bin:/bin:/usr/local/sbin:/usr/sbin:/sbin")
     monkeypatch.delenv("PATH")
     assert "/usr/sbin" in children.search()
 

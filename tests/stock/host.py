@@ -15,7 +15,7 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import IO, Self
 
-from halab import children
+from halab import children, tools
 from halab.host.waiting import wait_for
 from halab.image import build, cache_root, spec
 from halab.project import ROOT
@@ -23,14 +23,8 @@ from halab.selftest.checkout import copy_checkout
 from tests import hosts_python, qemu_monitor, snippets
 
 HERE = Path(__file__).parent
-#: What decides the packages and the Python environment that the tree has.
-_SOURCES = (
-    "tests/stock/install.sh",
-    "halab",
-    "pyproject.toml",
-    "requirements.lock",
-    "src/halab/host/packages/requirements.py",
-)
+#: What decides the packages and the Python environment that the tree has, beside halab's tools.
+_SOURCES = ("tests/stock/install.sh", "halab", "pyproject.toml", "requirements.lock")
 #: AMD's SVM gives the host a /dev/kvm of its own.
 _CPU = "qemu64,+svm,+npt,+ssse3,+sse4.1,+sse4.2,+popcnt,+aes,+pclmulqdq,+rdrand,+sha-ni"
 _KERNEL = "root=/dev/vda rw console=ttyS0 quiet mitigations=off norandmaps init_on_alloc=0 tsc=reliable"
@@ -60,7 +54,7 @@ def made_once(name: str, key: str, make: Callable[[Path], None]) -> Path:
 def tree() -> Path:
     """The host's file system."""
     key = hashlib.sha256(b"".join((ROOT / name).read_bytes() for name in _SOURCES) + spec.DEBIAN.key().encode())
-    key.update(f"{hosts_python.PREFIX} {sys.version}".encode())
+    key.update(f"{hosts_python.PREFIX} {sys.version} {tools.wanted_folder().name}".encode())
     return made_once("stock-host", key.hexdigest(), _install)
 
 
@@ -68,7 +62,12 @@ def _install(folder: Path) -> None:
     subprocess.run(["cp", "-a", build([spec.DEBIAN])[0] / "root", folder], check=True)
     hosts_python.install(folder)
     copy_checkout(ROOT, folder / "srv/halab")
-    done = children.ask([ROOT / "tests/lab/other_host.sh", folder, "tests/stock/install.sh"])
+    _prepare(folder, "tests/stock/install.sh")
+
+
+def _prepare(folder: Path, script: str) -> None:
+    """Run a script of the tree's /srv/halab in the tree, then delete that folder."""
+    done = children.ask([ROOT / "tests/lab/other_host.sh", folder, script])
     assert done.returncode == 0, done.stdout[-4000:] + done.stderr[-4000:]
     shutil.rmtree(folder / "srv/halab")
 
@@ -82,9 +81,7 @@ def guarded_tree() -> Path:
 def _guard(folder: Path) -> None:
     subprocess.run(["cp", "-a", tree(), folder], check=True)
     shutil.copytree(HERE, folder / "srv/halab")
-    done = children.ask([ROOT / "tests/lab/other_host.sh", folder, "./guard.sh"])
-    assert done.returncode == 0, done.stdout[-4000:] + done.stderr[-4000:]
-    shutil.rmtree(folder / "srv/halab")
+    _prepare(folder, "./guard.sh")
 
 
 class StockHost:

@@ -1,6 +1,6 @@
 #!/bin/bash
-# Runs in a minimal Debian 13 tree and makes it a lab host. It prepares nothing for halab: halab installs its own
-# packages and Python environment here, by its usual command, because the machine has no network once it boots.
+# Runs in a minimal Debian 13 tree and makes it a lab host. It prepares nothing for halab: halab sets up its own
+# tools and Python environment here, by its usual command, because the machine has no network once it boots.
 set -euo pipefail
 export DEBIAN_FRONTEND=noninteractive
 put() { install -D -m 0644 /dev/stdin "$1"; }
@@ -22,7 +22,7 @@ systemctl enable systemd-networkd.service
 systemctl mask apt-daily{,-upgrade}.timer systemd-networkd-wait-online.service
 
 # Its verdict is about the machine that builds this tree.
-./halab doctor --install --yes || command -v fence_virtd
+./halab doctor --install --yes || ls /var/cache/halab/tools/debian-*/bin/virsh
 rm -rf ~/.pulumi /var/lib/halab /var/cache/halab/pip
 # Compiled now, not under emulation at the first import.
 (cd /var/cache/halab/venv/*/lib/*/site-packages && /usr/local/bin/python3.15 -m compileall -q pulumi* asyncssh rich typer yaml lxml \
@@ -31,4 +31,5 @@ rm -rf ~/.pulumi /var/lib/halab /var/cache/halab/pip
 
 # For the tests that install a system libvirtd or set up a lab host, as an admin would.
 apt-get clean
-apt-get -qy install --download-only libvirt-daemon-system dnsmasq-base uidmap iputils-ping socat sudo
+apt-get -qy install --download-only libvirt-daemon-system qemu-system-x86 dnsmasq-base genisoimage xsltproc uidmap \
+    fence-virtd iputils-ping python3 socat sudo

@@ -16,7 +16,8 @@ from pathlib import Path
 from typing import Any
 
 from halab import children
-from halab.backend.hypervisor import Hypervisor
+from halab.backend.hypervisor import FenceConfig, FenceGroup, Hypervisor
+from halab.backend.hypervisor.namespaces import in_network
 from halab.backend.hypervisor.paths import EMBEDDED, state_folder
 from halab.backend.kinds import NodeKind
 from halab.cli.options import reporter
@@ -235,10 +236,28 @@ def embedded_vm() -> dict[str, Any]:
         live.load_ram(ram, [node])
         live.resume([node])
         seen["fork"] = live.states()[node]
+        seen["label of the fork"] = label(qemu(site.backend.own_hypervisor).pid)
         live.clear([])
     seen["label after the fork is off"] = label(qemu(cloud.own).pid)
     seen["left of the fork"] = list(down.take_down(fork, reporter(True)).left)
     return seen | {"left": cloud.down()}
+
+
+def fenced(cloud: Cloud) -> dict[str, Any]:
+    """fence_xvm stands in for another node, at the host's address on the cloud's bridge."""
+    network, node = cloud.topology.cloud, cloud.node
+    inside = in_network(cloud.own.holder())
+    children.ask([*inside, "ip", "address", "add", str(network.host), "dev", network.bridge])
+    group = FenceGroup("all", (str(network.host.ip),), (node.domain,))
+    cloud.own.start_fence(FenceConfig(network.bridge, os.urandom(512), (group,)))
+    before = cloud.power.vms()[node.name].state
+    request = children.ask([*inside, "fence_xvm", "-k", cloud.own.fence.key_file, "-o", "off", "-H", node.domain])
+    errors = request.stdout + request.stderr if request.returncode else ""
+    return {"before": before, "errors": errors, "after": cloud.power.vms()[node.name].state, "left": cloud.down()}
+
+
+def fenced_nodes() -> dict[str, Any]:
+    return {"container": fenced(start_container("box")[0]), "vm": fenced(start_vm("vm"))}
 
 
 def system_vm() -> dict[str, Any]:

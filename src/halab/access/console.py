@@ -6,7 +6,6 @@ import os
 import re
 import sys
 
-from halab import children
 from halab.access import ssh
 from halab.backend.hosts import shell
 from halab.backend.interface import Backend
@@ -14,6 +13,7 @@ from halab.backend.traces import SYSTEM_LOGS
 from halab.components.model.topology import Node, Topology
 from halab.embedded.providers.libvirt.ssh import dialled
 from halab.errors import DONE, HalabError, RefusedError
+from halab.host.equipment import own_tools
 from halab.stack import hypervisors
 from halab.stack.connection import running
 from halab.stack.workspace import Workspace
@@ -32,9 +32,7 @@ def run(workspace: Workspace, name: str | None, *, log: bool, lines: int, force:
         return DONE
     if not (sys.stdin.isatty() and sys.stdout.isatty()):
         raise RefusedError(f"{node.name}: a console needs a terminal; its log is in ./halab console {node.name} --log")
-    virsh = children.which("virsh")
-    if virsh is None:
-        raise RefusedError("virsh is not installed; run ./halab doctor")
+    virsh = own_tools.program("virsh")
     backend = running(workspace)
     state = backend.power.states()[node.name]
     if state != "running":

@@ -6,12 +6,13 @@ import os
 import shlex
 from pathlib import Path
 
-from halab import children, project
+from halab import project
 from halab.backend.interface import Backend
 from halab.components.model.topology import Node, Topology
 from halab.components.variant import Role
 from halab.components.variant.problems import did_you_mean, shown
 from halab.errors import RefusedError
+from halab.host.equipment import own_tools
 from halab.stack.connection import running
 from halab.stack.keys import Keys
 from halab.stack.workspace import Workspace
@@ -23,9 +24,7 @@ _MOST_NAMES = 24
 def run(workspace: Workspace, name: str | None, arguments: tuple[str, ...]) -> None:
     """Replace this process by ssh."""
     target = node(workspace.topology, name)
-    ssh = children.which("ssh")
-    if ssh is None:
-        raise RefusedError("ssh is not installed; run ./halab doctor")
+    ssh = own_tools.program("ssh")
     with running(workspace).inside():
         words = command(Keys.of(workspace), target)
         if arguments:

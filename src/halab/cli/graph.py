@@ -26,9 +26,7 @@ EPILOG = """Examples:
 
 ./halab graph --constraints                            resources, orders, colocations, locations, fencing
 
-./halab graph --kind times --format svg > up.svg       the last up: stages, steps, critical path, boots
-
-All pictures except that of times need Graphviz's dot (./halab doctor)."""
+./halab graph --kind times --format svg > up.svg       the last up: stages, steps, critical path, boots"""
 
 
 def graph(

@@ -93,8 +93,8 @@ PARTS = (
     ),
     Part(
         "foreign-host",
-        "a host that is not Debian, from an empty cache: a lost node, plain Pulumi, VMs, uninstall",
-        minutes=16,
+        "a host that is not Debian, from an empty cache: the README, the wheel, VMs, a further lab host",
+        minutes=40,
         builds=(_PULUMI_CLI,),
         quiet=True,
     ),

@@ -11,6 +11,8 @@ if [ "$stand_in" != "$python" ]; then
     ln -sfn "${stand_in%/bin/*}/lib/$name" "/usr/lib/$name"
 fi
 [ -e "/usr/local/bin/$name" ] || ln -s "$python" "/usr/local/bin/$name"
+# What OpenStack's clients would cache in the user's home ends with this root. Go's cache is too large for memory.
+export GOCACHE="${GOCACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/go-build}" XDG_CACHE_HOME=/var/cache/tests
 # The tests neither see the host's daemons nor leave a file among theirs.
 case $(pwd -P) in
     /run/*) ;;

@@ -67,7 +67,7 @@ def guest_on_the_bridge(hypervisor: Hypervisor) -> list[str]:
     guest = one(hypervisor, "sleep")
     environment = {**os.environ, "GUEST_PID": str(guest.pid)}
     subprocess.run([*hypervisor.inside(), "sh", "-c", GUEST_SETUP], check=True, env=environment)
-    return ["nsenter", "--target", str(guest.pid), "--mount", "--net", "--"]
+    return ["nsenter", "--target", str(guest.pid), "--net", "--"]
 
 
 def fence_xvm(guest: list[str], key: Path, *arguments: str, limit: int = 60) -> subprocess.CompletedProcess[str]:

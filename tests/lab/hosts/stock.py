@@ -10,7 +10,7 @@ from pathlib import Path
 from tests.lab.hosts.rack import Host, network_of, sh
 from tests.stock.host import TAP, StockHost, installed
 
-_SETUP = """DEBIAN_FRONTEND=noninteractive apt-get -qy --no-download install iputils-ping socat sudo
+_SETUP = """DEBIAN_FRONTEND=noninteractive apt-get -qy --no-download install fence-virtd iputils-ping python3 socat sudo
 useradd --create-home --groups libvirt admin
 echo 'admin ALL=(ALL) NOPASSWD: ALL' >/etc/sudoers.d/admin
 echo {key} | install -D /dev/stdin /home/admin/.ssh/authorized_keys"""

@@ -158,7 +158,7 @@ class Fence:
     def start(self, prefix: Sequence[str]) -> None:
         """Start or restart the daemon with the files that `configure` has written. Returns when it listens."""
         self.stop()
-        if not prefix:
+        if "--mount" not in prefix:
             own_tools.require()
             self._name_modules(tools.root() / tools.FENCE_MODULES)
         detached = children.detached(f"fencing of {self.paths.stack}")

@@ -8,7 +8,7 @@ import sys
 from collections.abc import Callable
 from pathlib import Path
 
-from halab import debug, tools
+from halab import children, debug, tools
 from halab.errors import HalabError, RefusedError
 from halab.tools import selinux
 
@@ -40,6 +40,16 @@ def require() -> None:
     """Like `ensure`, for a command that the tools of any version serve. It reports on stderr."""
     if not tools.are_made():
         ensure(lambda line: print(line, file=sys.stderr, flush=True))
+
+
+def program(name: str) -> str:
+    """The path of one of the tools' programs. They are set up for it only if the host lacks it too."""
+    if children.which(name) is None:
+        require()
+    path = children.which(name)
+    if path is None:
+        raise RefusedError(f"{name} is not among halab's tools in {tools.folder()}; run ./halab doctor --install")
+    return path
 
 
 def _make(folder: Path, say: Callable[[str], None]) -> None:

@@ -14,6 +14,7 @@ from halab.components.cluster import constraints
 from halab.components.documents import dot
 from halab.components.plan import managed
 from halab.errors import HalabError, RefusedError
+from halab.host.equipment import own_tools
 from halab.screen import model, text
 from halab.stack.timing import History
 from halab.stack.workspace import Workspace
@@ -73,10 +74,8 @@ def _times(workspace: Workspace) -> dict[str, Any]:
 
 
 def svg(source: str) -> str:
-    """Render a graph in the DOT language as SVG. Raises RefusedError if Graphviz is not installed."""
-    dot = children.which("dot")
-    if dot is None:
-        raise RefusedError("dot (Graphviz) is not installed; run ./halab doctor, or use --format dot")
+    """Render a graph in the DOT language as SVG. Raises HalabError."""
+    dot = own_tools.program("dot")
     process = children.run([dot, "-Tsvg"], input=source, stdout=subprocess.PIPE, stderr=subprocess.PIPE)
     if process.returncode:
         raise HalabError(f"dot ended with {process.returncode}: {process.stderr.strip().splitlines()[-1:]}")

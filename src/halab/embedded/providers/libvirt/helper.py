@@ -46,7 +46,7 @@ class Helper:
         self._requests, its_end = socket.socketpair()
         with its_end:
             # In a session of its own, it still serves the clean-up after a Ctrl-C.
-            self.process = children.start(
+            self.process = children.start_outside_clouds(
                 [python, "-IB", _PROGRAM], stdin=its_end, stdout=subprocess.DEVNULL, cwd="/", start_new_session=True
             )
         self._of_thread = threading.local()

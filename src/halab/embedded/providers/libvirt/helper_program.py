@@ -58,9 +58,6 @@ def _serve(channel: socket.socket) -> None:
 
 
 def main() -> None:
-    # halab may have started this from a cloud's network namespace, which must be able to end before halab does.
-    with suppress(OSError), open("/proc/1/ns/net") as hosts_network:
-        os.setns(hosts_network, os.CLONE_NEWNET)
     _libvirt.registerErrorHandler(lambda _context, _error: None, None)
     requests = socket.socket(fileno=0)
     while descriptors := socket.recv_fds(requests, 1, 1)[1]:

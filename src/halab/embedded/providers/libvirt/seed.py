@@ -24,6 +24,8 @@ FILES = (
     ("metaData", "meta-data", "META_DAT"),
     ("networkConfig", "network-config", "NETWORK_"),
 )
+#: The bytes that one read of a stream asks for.
+_PIECE = 1 << 18
 
 
 class CloudInitDisk:
@@ -120,7 +122,8 @@ def _download(host: Host, volume: Any) -> bytes:
     stream = host.connection().newStream(0)
     volume.download(stream, 0, 0, 0)
     try:
-        stream.recvAll(lambda _stream, data, _opaque: image.write(data), None)
+        while piece := stream.recv(_PIECE):
+            image.write(piece)
         stream.finish()
     except libvirt.libvirtError:
         stream.abort()
