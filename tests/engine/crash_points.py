@@ -53,7 +53,7 @@ class Points:
         watched = {name for names in CHANGES.values() for name in names}
 
         def passing(helper: Helper, target: Any, name: str, /, *args: Any, **rest: Any) -> Any:
-            owner = re.search(r"vir\w+", plain(helper, target, "__repr__"))[0] if name in watched else ""
+            owner = re.search(r"vir[A-Z]\w+", plain(helper, target, "__repr__"))[0] if name in watched else ""
             if name not in CHANGES.get(owner, ()):
                 return plain(helper, target, name, *args, **rest)
             self.pass_(f"before {owner}.{name}")
