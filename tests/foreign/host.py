@@ -84,6 +84,10 @@ def started(checkout: Path, cache: Path, network: Sequence[str] = (), **variable
     tree.make(tree.Recipe("bullseye", _PACKAGES, ("debconf", "dpkg"), _disguise), folder, Mirror(mirror()), print)
     enter = [*network, "unshare", "--mount", "--propagation", "slave", "sh", tools.ENTER, folder, checkout, cache, "--"]
     boot = f"mount -t sysfs sysfs /sys && {_BOOT}" if network else _BOOT
+    if cache == cache_root():  # Its ./halab would replace the environment in which this test runs.
+        environments = folder.with_name("venv")
+        environments.mkdir(exist_ok=True)
+        boot = f"{shlex.join(['mount', '--bind', str(environments), str(cache / 'venv')])} && {boot}"
     with children.start([*enter, "sh", "-c", boot], stdin=subprocess.PIPE, stdout=subprocess.PIPE) as holder:
         assert holder.stdout.readline()
         way_out = {name: os.environ[name] for name in _WAY_OUT if name in os.environ}
