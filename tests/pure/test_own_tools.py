@@ -154,12 +154,21 @@ def test_a_new_hypervisor_has_halabs_tools_for_good(
 def test_the_hypervisor_of_an_earlier_release_keeps_the_hosts_packages_while_they_exist(
     workspace: Workspace, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    put(workspace.paths.etc, {"libvirtd.conf": "listen_tls = 0\n"})
+    put(workspace.paths.etc, {"qemu/node.xml": "<domain/>"})
     daemons.lay_out(workspace.paths, containers=False)
+    (workspace.paths.etc / "qemu/node.xml").unlink()  # A restore defines the nodes anew.
     assert backend_of(workspace).qemu() == qemu.of_host()
     assert "security_driver" not in (workspace.paths.etc / "qemu.conf").read_text()
     monkeypatch.setattr(programs, "host_has_packages", lambda: False)
     assert backend_of(workspace).qemu() == qemu.own()
+
+
+@pytest.mark.usefixtures("with_packages")
+def test_after_pulumi_destroy_the_stacks_next_cloud_gets_halabs_tools(workspace: Workspace) -> None:
+    programs.note(workspace.paths, own=False)
+    daemons.lay_out(workspace.paths, containers=False)
+    assert backend_of(workspace).stop() == []
+    assert programs.are_own(workspace.paths)
 
 
 @pytest.mark.usefixtures("with_packages")

@@ -121,11 +121,8 @@ def _beside_others(workspace: Workspace) -> list[Check]:
     bad = [Check("networks and names", Verdict.FAIL, clash.text, "./halab list") for clash in found.clashes]
     bad += [Check("room", Verdict.FAIL, line, "./halab prune, or up --overcommit") for line in found.shortages]
     shared = sharing.checks(backend, engines.choose("auto", workspace.project, backend.kind).name)
-    return [
-        *shared,
-        *sharing.plugin_programs(backend),
-        *(bad or [Check("other stacks", Verdict.OK, "there is no conflict")]),
-    ]
+    no_conflict = Check("other stacks", Verdict.OK, "there is no conflict")
+    return [*shared, *sharing.plugin_programs(backend), *(bad or [no_conflict])]
 
 
 def demand(backend: Backend) -> Demand:

@@ -113,7 +113,7 @@ def _apply(site: Site, snapshot: Snapshot, found: Manifest) -> None:
         site.warn(f"{snapshot.name}: {reason}; its VMs boot from their disks, as after a power loss")
         found = _for_boot(found)
     if _needs_hosts_packages(site, found):
-        programs.choose_hosts(workspace.paths)
+        programs.note(workspace.paths, own=False)
     method = method_of(found.kind)
     boots = not method.resumes or bool(reason)
     workspace.mark_touched()

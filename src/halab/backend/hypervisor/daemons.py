@@ -103,10 +103,9 @@ def lay_out(paths: Paths, *, containers: bool) -> None:
     for folder in (paths.lib / "dnsmasq", paths.log / "qemu", paths.run / "lock"):
         folder.mkdir(exist_ok=True)
     paths.cache.mkdir(parents=True, exist_ok=True)
-    if programs.are_own(paths):
-        paths.own_tools.touch()
+    programs.note(paths, own=programs.are_own(paths))
     for name, text in {
-        paths.libvirtd_conf.name: libvirtd_conf(paths.stack),
+        "libvirtd.conf": libvirtd_conf(paths.stack),
         "qemu.conf": qemu_conf(QEMU_USER, programs.qemu_gid(paths), _security_driver(paths, containers=containers)),
         "virtlogd.conf": _VIRTLOGD_CONF,
     }.items():

@@ -15,7 +15,7 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from halab import children, debug
-from halab.backend.hypervisor import host_link
+from halab.backend.hypervisor import host_link, programs
 from halab.backend.hypervisor.daemons import START_LIMIT, answers, lay_out, load_profiles, start_daemon
 from halab.backend.hypervisor.egress import Egress
 from halab.backend.hypervisor.fence import Fence, FenceConfig
@@ -211,6 +211,8 @@ class Hypervisor:
         if self.paths.run.exists():
             shutil.rmtree(self.paths.run)
         (self.paths.root / _RECORD).unlink(missing_ok=True)
+        if self.is_empty():
+            programs.forget(self.paths)
         if netns is None:
             return mounts(self.paths)
         strangers = [process for process in namespace_processes(netns) if process.pid != os.getpid()]

@@ -19,16 +19,8 @@ _OUTSIDE = "run/host-network"
 
 def inside(process: Process) -> list[str]:
     """The words before a command that make it run in the mount and network namespaces of `process`."""
-    return [
-        "nsenter",
-        "--target",
-        str(process.pid),
-        "--mount",
-        "--net",
-        "--",
-        "/usr/bin/env",
-        "PATH=/usr/sbin:/usr/bin",
-    ]
+    enter = ["nsenter", "--target", str(process.pid), "--mount", "--net", "--"]
+    return [*enter, "/usr/bin/env", "PATH=/usr/sbin:/usr/bin"]
 
 
 def in_network(process: Process) -> list[str]:

@@ -128,13 +128,14 @@ class Paths:
         return self.root.parent / f".{self.stack}.lock"
 
     @property
-    def libvirtd_conf(self) -> Path:
-        return self.etc / "libvirtd.conf"
-
-    @property
     def own_tools(self) -> Path:
         """If this file exists, the stack's hypervisor is that of halab's tools (programs.py)."""
         return self.etc / "own-tools"
+
+    @property
+    def hosts_packages(self) -> Path:
+        """If this file exists instead, it is that of the host's packages."""
+        return self.etc / "hosts-packages"
 
     @property
     def lxc_conf(self) -> Path:

@@ -24,8 +24,9 @@ def host_has_packages() -> bool:
 
 
 def are_chosen(paths: Paths) -> bool:
-    """Whether the stack has a hypervisor, running or not."""
-    return paths.libvirtd_conf.exists()
+    """Whether the stack has a hypervisor. One of an earlier release has no note: it runs, or it has nodes."""
+    is_noted = paths.own_tools.exists() or paths.hosts_packages.exists()
+    return is_noted or paths.socket.exists() or bool(paths.domains())
 
 
 def are_own(paths: Paths) -> bool:
@@ -33,10 +34,16 @@ def are_own(paths: Paths) -> bool:
     return paths.own_tools.exists() or not (are_chosen(paths) and host_has_packages())
 
 
-def choose_hosts(paths: Paths) -> None:
-    """Give a stack that has no hypervisor yet one of the host's packages."""
+def note(paths: Paths, *, own: bool) -> None:
+    """Keep the choice until `forget`."""
     paths.etc.mkdir(parents=True, exist_ok=True)
-    paths.libvirtd_conf.touch()
+    (paths.own_tools if own else paths.hosts_packages).touch()
+
+
+def forget(paths: Paths) -> None:
+    """For a hypervisor that has stopped and has no cloud any more."""
+    paths.own_tools.unlink(missing_ok=True)
+    paths.hosts_packages.unlink(missing_ok=True)
 
 
 def emulator(paths: Paths) -> Path:
