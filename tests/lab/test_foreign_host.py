@@ -58,6 +58,7 @@ def with_checkout(cache: Path | None) -> Iterator[ForeignHost]:
     require_host("lxc")
     with tempfile.TemporaryDirectory(prefix="hl", dir="/var/tmp") as name:
         folder = Path(name)
+        folder.chmod(0o755)  # Like /var/cache, so that other users can run its Python.
         copy_checkout(ROOT, folder / "halab")
         (folder / "halab/stacks/Pulumi.small.yaml").write_text(SMALL)
         cache = cache or folder / "c"
@@ -138,10 +139,9 @@ def installed(fresh: ForeignHost) -> Path:
 
 @long
 def test_installed_from_a_wheel_it_gives_a_verified_cloud(fresh: ForeignHost, installed: Path) -> None:
-    assert "collapsed is healthy" in fresh.run(
-        f"cd {installed}; .venv/bin/halab up --fresh --no-fence-proof --no-golden"
-    )
-    fresh.run(f"cd {installed}; .venv/bin/halab verify; .venv/bin/halab down")
+    fresh.run(f"cd {installed}; .venv/bin/halab up --fresh --no-fence-proof --no-golden")
+    assert re.search(r"^verify: \d+ passed", fresh.run(f"cd {installed}; .venv/bin/halab verify"), re.MULTILINE)
+    fresh.run(f"cd {installed}; .venv/bin/halab down")
 
 
 @long

@@ -15,6 +15,7 @@ from halab.backend.hypervisor.fence import PORT
 from halab.backend.hypervisor.paths import Paths, state_folder
 from halab.embedded.engine.storage.lock import ancestors
 from halab.errors import DONE, HalabError
+from halab.host.processes import argv_of
 
 #: The names of `pulumi destroy`.
 _DESTROY = {"destroy", "down", "dn"}
@@ -61,7 +62,7 @@ def stop(stack: str) -> int:
 def _command(pid: int) -> list[str]:
     """A process's command line; [""] if it has ended."""
     try:
-        return Path(f"/proc/{pid}/cmdline").read_bytes().decode(errors="replace").split("\0")
+        return list(argv_of(pid)) or [""]
     except OSError:
         debug.handled()
         return [""]

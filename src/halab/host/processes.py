@@ -136,8 +136,8 @@ def processes_with(program: str, argument: str) -> list[Process]:
     found = []
     for pid in pids():
         with debug.ignoring(OSError):
-            argv = Path(f"/proc/{pid}/cmdline").read_bytes().split(b"\0")
-            if argument.encode() in argv[1:] and Path(argv[0].decode(errors="replace")).name == program:
+            argv = argv_of(pid)
+            if argument in argv[1:] and Path(argv[0]).name == program:
                 found.append(_process(pid))
     return found
 
@@ -147,7 +147,12 @@ def pids() -> list[int]:
 
 
 def argv_of(pid: int) -> tuple[str, ...]:
-    return tuple(part.decode(errors="replace") for part in Path(f"/proc/{pid}/cmdline").read_bytes().split(b"\0")[:-1])
+    """The command line as its program sees it, without the words of a loader that runs it (tools/debian/tree.py)."""
+    words = Path(f"/proc/{pid}/cmdline").read_bytes().decode(errors="replace").split("\0")[:-1]
+    match words:
+        case [_, "--inhibit-cache", "--library-path", _, "--argv0", name, _, *arguments]:
+            return (name, *arguments)
+    return tuple(words)
 
 
 def _process(pid: int, orphaned: bool = False) -> Process:

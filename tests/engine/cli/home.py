@@ -6,6 +6,7 @@ import os
 import shlex
 import shutil
 import sys
+from functools import partial
 from pathlib import Path
 
 from halab import children
@@ -26,11 +27,19 @@ def make(folder: Path, python: Path | None = None, *, portable: bool = False) ->
         os.link(cli(), programs / "pulumi")
     except OSError:
         shutil.copy(cli(), programs / "pulumi")
-    _script(programs / "pulumi-language-python", "language", python=python, portable=portable)
+    modules = children.modules()["PYTHONPATH"]
+    if portable:
+        modules, python = ".:src", Path(".venv/bin/python")
+    elif python:
+        modules = str(folder / "modules")
+        Path(modules).mkdir()
+        Path(modules, "tests").symlink_to(Path(__file__).parents[2])
+    write = partial(_script, python or Path(sys.executable), modules)
+    write(programs / "pulumi-language-python", "language")
     for package, version in pins.PLUGINS.items():
         plugin = folder / "plugins" / f"resource-{package}-v{version}"
         plugin.mkdir(parents=True)
-        _script(plugin / f"pulumi-resource-{package}", "provider", package, portable=portable)
+        write(plugin / f"pulumi-resource-{package}", "provider", package)
     return folder
 
 
@@ -50,15 +59,8 @@ def settings(folder: Path) -> dict[str, str]:
     }
 
 
-def _script(file: Path, module: str, *arguments: str, python: Path | None = None, portable: bool = False) -> None:
-    """A program that runs a module of this package, wherever it is started."""
-    path = children.modules()["PYTHONPATH"]
-    if portable:
-        path, python = ".:src", Path(".venv/bin/python")
-    elif python:
-        path = str(file.parents[1] / "modules")
-        Path(path).mkdir()
-        Path(path, "tests").symlink_to(Path(__file__).parents[2])
-    command = shlex.join([str(python or sys.executable), "-m", f"tests.engine.cli.{module}", *arguments])
-    file.write_text(f'#!/bin/sh\nPYTHONPATH={shlex.quote(path)} exec {command} "$@"\n')
+def _script(python: Path, modules: str, file: Path, module: str, *arguments: str) -> None:
+    """A program that runs a module of this package, wherever it is started. `modules` is its PYTHONPATH."""
+    command = shlex.join([str(python), "-m", f"tests.engine.cli.{module}", *arguments])
+    file.write_text(f'#!/bin/sh\nPYTHONPATH={shlex.quote(modules)} exec {command} "$@"\n')
     file.chmod(0o755)
