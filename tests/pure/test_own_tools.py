@@ -138,6 +138,15 @@ def test_pulumis_plugin_needs_two_programs_on_a_system_libvirtd(
     assert list(sharing.plugin_programs(backend_of(workspace))) == []
 
 
+def test_a_system_libvirtd_that_cannot_make_disks_is_refused(
+    workspace: Workspace, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(qemu, "of_host", lambda: Path("/bin/sh"))
+    monkeypatch.setattr(sharing, "_QEMU_IMG", tmp_path / "qemu-img")
+    with pytest.raises(RefusedError, match=r"libvirtd lacks .*qemu-img; nothing was changed; install qemu-utils"):
+        sharing.require(backend_of(workspace, SYSTEM), "embedded")
+
+
 @pytest.mark.usefixtures("with_packages")
 @pytest.mark.parametrize(("has_apparmor", "driver"), [(True, "apparmor"), (False, "none")])
 def test_a_new_hypervisor_has_halabs_tools_for_good(

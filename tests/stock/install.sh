@@ -31,5 +31,5 @@ rm -rf ~/.pulumi /var/lib/halab /var/cache/halab/pip
 
 # For the tests that install a system libvirtd or set up a lab host, as an admin would.
 apt-get clean
-apt-get -qy install --download-only libvirt-daemon-system qemu-system-x86 dnsmasq-base genisoimage xsltproc uidmap \
+apt-get -qy install --download-only libvirt-daemon-system qemu-system-x86 qemu-utils dnsmasq-base genisoimage xsltproc uidmap \
     fence-virtd iputils-ping python3 socat sudo

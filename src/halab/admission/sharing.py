@@ -24,6 +24,9 @@ from halab.host import doctor, firewall
 from halab.host.doctor import Check, Verdict
 from halab.stack import hypervisors
 
+#: libvirtd makes disks with it. It does not know that of halab's tools.
+_QEMU_IMG = Path("/usr/bin/qemu-img")
+
 
 def traffic(topology: Topology, host: LabHost | None) -> firewall.Traffic:
     """What a machine's firewall must admit. A machine without a libvirt has no fence daemon."""
@@ -46,6 +49,8 @@ def checks(backend: Backend, engine: str) -> Iterator[Check]:
     if needed.port and this_machine is None and _is_bound(needed.port) and not backend.fence.listening():
         fix = "change networks.cloud, which determines the port"
         yield Check("fence port", Verdict.FAIL, f"UDP {needed.port} is in use (ss -ulpn names the process)", fix)
+    if backend.uri == SYSTEM and backend.qemu().exists() and not _QEMU_IMG.exists():
+        yield Check("qemu-img", Verdict.FAIL, f"the system's libvirtd lacks {_QEMU_IMG}", "install qemu-utils")
     if engine != "cli":
         return
     monolithic, modular = hypervisors.SOCKETS

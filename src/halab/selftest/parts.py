@@ -94,7 +94,7 @@ PARTS = (
     Part(
         "foreign-host",
         "a host that is not Debian, from an empty cache: the README, the wheel, VMs, a further lab host",
-        minutes=40,
+        minutes=46,
         builds=(_PULUMI_CLI,),
         quiet=True,
     ),
