@@ -51,7 +51,7 @@ def _first(archives: Iterable[str], suite: str) -> str:
     fetch = ["apt-helper", "-o", "Acquire::Retries=0", "-o", "Acquire::http::Timeout=10"]
     with tempfile.TemporaryDirectory() as folder:
         settings = Path(folder, "apt.conf")
-        settings.write_text(_acquire())
+        settings.write_text(hosts_apt.settings_as_text())
         fetch += ["-c", str(settings), "download-file"]
         for archive in archives:
             if not children.ask([*fetch, f"{archive}/dists/{suite}/InRelease", Path(folder, "release")]).returncode:
@@ -65,10 +65,5 @@ def environment(archives: Mapping[str, str]) -> dict[str, str]:
     return {
         **{name: value for name, value in spelt.items() if value and name not in os.environ},
         "SOURCES": "\n".join(f"deb {archive} {suite} main" for suite, archive in archives.items()),
-        "ACQUIRE": _acquire(),
+        "ACQUIRE": hosts_apt.settings_as_text(),
     }
-
-
-def _acquire() -> str:
-    """The lines of the host's apt.conf that another apt needs to reach the archives."""
-    return "\n".join(f'{option} "{value}";' for option, value in hosts_apt.settings().items())

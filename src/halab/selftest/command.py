@@ -100,7 +100,7 @@ def _prepare(workspace: Workspace, level: Level, asked: Asked) -> list[str]:
     needs_go = level.markers != levels.FAST.markers
     entering = workbench.entering(workspace.project, say, may_build=asked.install, needs_go=needs_go)
     if entering:
-        os.environ.update(workbench.proxies())
+        os.environ.update(workbench.variables())
     else:
         say("tests whose programs this host lacks are skipped; as root and with --install, test brings them all")
     return entering

@@ -66,10 +66,9 @@ def entering(project: Path, say: Callable[[str], None], *, may_build: bool, need
     return [str(word) for word in (*enter, "sh", _PREPARE, interpreter, stand_in, search_path())]
 
 
-def proxies() -> dict[str, str]:
-    """The variables that take the place of the host's apt.conf in that root."""
-    named = {f"{scheme}_proxy": hosts_apt.proxy_for(f"{scheme}://") for scheme in ("http", "https")}
-    return {name: proxy for name, proxy in named.items() if proxy and name not in os.environ}
+def variables() -> dict[str, str]:
+    """What those words need in their environment, because it may have a password."""
+    return {"HOSTS_APT_CONF": hosts_apt.settings_as_text()}
 
 
 def _debians_python(say: Callable[[str], None]) -> Path:

@@ -37,6 +37,11 @@ def settings() -> dict[str, str]:
     return dict(_ACQUIRE.findall(_output("apt-config", "dump")))
 
 
+def settings_as_text() -> str:
+    """The same as lines for another apt's apt.conf. They may have a proxy's password."""
+    return "\n".join(f'{option} "{value}";' for option, value in settings().items())
+
+
 def proxy_for(url: str) -> str | None:
     """The proxy that apt.conf names for this URL, "" if it says to use none, and None if it says nothing."""
     parts = urlsplit(url)
