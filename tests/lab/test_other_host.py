@@ -63,6 +63,7 @@ def test_halab_sets_its_tools_up_without_a_terminal_a_home_or_git_and_installs_n
 
 
 def test_a_user_builds_an_image_once_the_admin_has_done_what_doctor_says(host: Path) -> None:
+    on(host, "apt-get -q update; apt-get -qy install passwd")
     on(host, "useradd --create-home --home-dir '/home/a b' --key SUB_UID_COUNT=0 dev")
     on(host, f"{USER} install -d '/home/a b/.cache/halab'; ln -s /var/cache/halab/venv '/home/a b/.cache/halab'")
     on(host, f"{USER} ./halab doctor --yes", 2)

@@ -17,7 +17,6 @@ from typing import Any
 
 from halab import children
 from halab.backend.hypervisor import FenceConfig, FenceGroup, Hypervisor
-from halab.backend.hypervisor.namespaces import in_network
 from halab.backend.hypervisor.paths import EMBEDDED, state_folder
 from halab.backend.kinds import NodeKind
 from halab.cli.options import reporter
@@ -244,14 +243,18 @@ def embedded_vm() -> dict[str, Any]:
 
 
 def fenced(cloud: Cloud) -> dict[str, Any]:
-    """fence_xvm stands in for another node, at the host's address on the cloud's bridge."""
-    network, node = cloud.topology.cloud, cloud.node
-    inside = in_network(cloud.own.holder())
-    children.ask([*inside, "ip", "address", "add", str(network.host), "dev", network.bridge])
-    group = FenceGroup("all", (str(network.host.ip),), (node.domain,))
-    cloud.own.start_fence(FenceConfig(network.bridge, os.urandom(512), (group,)))
+    """A network namespace on the cloud's bridge stands in for the node that asks."""
+    bridge, node, peer = cloud.topology.cloud.bridge, cloud.node, cloud.topology.node("controller-1")
+    cloud.own.start_fence(FenceConfig(bridge, os.urandom(512), (FenceGroup("all", (str(peer.ip),), (node.domain,)),)))
+    holder = cloud.own.holder().pid
+    ask = f"""ip link add eth0 up type veth peer name peer netns {holder}
+        nsenter --target {holder} --net ip link set peer master {bridge} up
+        nsenter --target {holder} --net ip address add {cloud.topology.cloud.host} dev {bridge}
+        ip address add {peer.nics[0].address} dev eth0
+        ip route add default dev eth0
+        fence_xvm -k {cloud.own.fence.key_file} -o off -H {node.domain}"""
     before = cloud.power.vms()[node.name].state
-    request = children.ask([*inside, "fence_xvm", "-k", cloud.own.fence.key_file, "-o", "off", "-H", node.domain])
+    request = children.ask(["unshare", "--net", "sh", "-ec", ask])
     errors = request.stdout + request.stderr if request.returncode else ""
     return {"before": before, "errors": errors, "after": cloud.power.vms()[node.name].state, "left": cloud.down()}
 

@@ -12,7 +12,7 @@ from collections.abc import Callable
 from dataclasses import replace
 from pathlib import Path
 
-from halab import image, tools
+from halab import children, image, tools
 from halab.backend.hypervisor.paths import state_folder
 from halab.errors import HalabError
 from halab.image import cache, spec
@@ -62,7 +62,8 @@ def entering(project: Path, say: Callable[[str], None], *, may_build: bool, need
     else:
         stand_in = interpreter
         shared.append(sys.base_prefix)
-    enter = ["unshare", "--mount", "--propagation", "slave", "sh", tools.ENTER, folder, *shared, "--"]
+    apart = ["env", f"PATH={children.search()}", "unshare", "--mount", "--propagation", "slave"]
+    enter = [*apart, "sh", tools.ENTER, folder, *shared, "--"]
     return [str(word) for word in (*enter, "sh", _PREPARE, interpreter, stand_in, search_path())]
 
 

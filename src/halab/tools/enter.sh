@@ -5,6 +5,7 @@
 set -eu
 tools=$1
 shift
+PATH=$PATH:/usr/sbin:/sbin:$tools/spare
 start=$(pwd -P) mask=$(umask)
 umask 022
 case ${HALAB_MIRROR:-} in

@@ -21,11 +21,16 @@ _LOADED = (
     *(_QEMU, "usr/bin/qemu-img", "usr/bin/virsh", "usr/sbin/fence_virtd", "usr/bin/mkisofs", "usr/bin/xsltproc"),
     *("usr/bin/ip", "usr/sbin/bridge", "usr/bin/ss", "usr/sbin/ebtables-nft", "usr/sbin/ebtables-nft-restore"),
     *("usr/bin/socat", "usr/bin/ipmitool", "usr/bin/tar", "usr/bin/zstd", "usr/bin/dpkg-deb", "usr/bin/dot"),
+    "usr/bin/slirp4netns",
 )
 #: Loaded too, but only where the host has none. A user's settings and a host's firewall are written for the host's own.
-_SPARE = ("usr/bin/ssh", "usr/bin/ssh-keygen", "usr/sbin/nft", "usr/bin/awk", "usr/bin/ping")
+_SPARE = (
+    *("usr/bin/ssh", "usr/bin/ssh-keygen", "usr/sbin/nft", "usr/bin/awk", "usr/bin/ping"),
+    # Debian has these parts of util-linux in packages of their own.
+    *("usr/bin/mount", "usr/bin/umount", "usr/sbin/pivot_root"),
+)
 #: The programs that start further ones of the tree, and so run with it as their root.
-_ENTERED = ("usr/bin/slirp4netns", "usr/bin/apt-get", "usr/lib/apt/apt-helper")
+_ENTERED = ("usr/bin/apt-get", "usr/lib/apt/apt-helper")
 #: By program: the variables that tell it where in the tree its further files are.
 _VARIABLES = {
     "qemu-system-x86_64": {"QEMU_MODULE_DIR": f"{tree.LIBRARIES}/qemu"},
