@@ -7,7 +7,8 @@ export PATH="$3"
 shift 3
 
 if [ "$stand_in" != "$python" ]; then
-    ln -sfn "$stand_in" "$python"
+    # Behind a link, ./halab would take it for another Python, and replace its environment.
+    cp --remove-destination "$stand_in" "$python"
     ln -sfn "${stand_in%/bin/*}/lib/$name" "/usr/lib/$name"
 fi
 [ -e "/usr/local/bin/$name" ] || ln -s "$python" "/usr/local/bin/$name"
