@@ -16,6 +16,6 @@ mount --rbind /sys "$root/sys"
 cd "$root"
 mount --no-mtab --move . /
 mirror=${HALAB_MIRROR:-}
-unset HOME TMPDIR "${!HALAB_@}"
+unset HOME TMPDIR XDG_CACHE_HOME "${!HALAB_@}"
 if [[ $mirror == http* ]]; then export HALAB_MIRROR=$mirror; fi
 chroot . env --chdir=/srv/halab PATH=/usr/sbin:/usr/bin "$@"
