@@ -15,6 +15,7 @@ from pathlib import Path
 import pytest
 
 from halab.backend.hypervisor import Hypervisor
+from halab.backend.hypervisor.namespaces import in_network
 from halab.components.model.topology import derive
 from halab.components.services import keystone, openstack
 from halab.components.variant import load
@@ -45,7 +46,7 @@ def cloud(state: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Workspace]:
             openstack.address(topology, api).removeprefix("https://") for api in (openstack.KEYSTONE, openstack.GLANCE)
         ]
         catalog = json.dumps(json.loads(keystone.catalog(topology))["endpoints"])
-        command = [*hypervisor.inside(), sys.executable, "-P", str(APIS), catalog, str(pem), *places]
+        command = [*in_network(hypervisor.holder()), sys.executable, "-P", str(APIS), catalog, str(pem), *places]
         with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as apis:
             assert apis.stdin is not None
             assert apis.stdout is not None

@@ -5,6 +5,7 @@ import time
 import pytest
 
 from halab import Cloud
+from halab.backend.hypervisor.namespaces import in_network
 from tests.lab.catalog import ON_VMS, survives
 from tests.lab.cli import LIMIT, cli
 from tests.lab.cloud import down, own_cloud, sh, was_verified
@@ -41,7 +42,8 @@ def test_a_cloud_of_vms_comes_up_verified_and_after_a_down_comes_back_with_its_m
     boot = sh(cloud, "controller-1", "cat /proc/sys/kernel/random/boot_id")
     down(cloud)
     assert cli(cloud).json("up", "--no-fence-proof", "--overcommit")["golden"]["from"]
-    errors = worst_errors(cli(cloud).hypervisor.inside(), [node.address for node in cloud.nodes], seconds=60)
+    network = in_network(cli(cloud).hypervisor.holder())
+    errors = worst_errors(network, [node.address for node in cloud.nodes], seconds=60)
     print(f"[lab] the clocks' worst errors in the minute after a restore: {errors}")
     assert max(errors) < 0.25
     cloud.wait_healthy(300)

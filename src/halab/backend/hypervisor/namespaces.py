@@ -18,7 +18,10 @@ _OUTSIDE = "run/host-network"
 
 
 def inside(process: Process) -> list[str]:
-    """The words before a command that make it run in the mount and network namespaces of `process`."""
+    """The words before a command that make it run in the mount and network namespaces of `process`.
+
+    With halab's tools, /usr and /etc are theirs there, so the command cannot be a program of the host.
+    """
     enter = ["nsenter", "--target", str(process.pid), "--mount", "--net", "--"]
     return [*enter, "/usr/bin/env", "PATH=/usr/sbin:/usr/bin"]
 
