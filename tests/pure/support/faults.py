@@ -37,6 +37,9 @@ def quicken_scenarios(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(observers, "os", SimpleNamespace(geteuid=lambda: 1000))
     monkeypatch.setattr(observers.PowerStates, "interval", 0.02)
     monkeypatch.setattr(observers.PowerStates, "timeout", 1e4)
+    # At this speed, a second in which other tests keep the host busy would make a run count as starved.
+    monkeypatch.setattr(observers, "_stalled_seconds", lambda: 0.0)
+    monkeypatch.setattr(observers, "_stolen_seconds", lambda: 0.0)
     monkeypatch.setattr(scenarios, "stopwatch", stopwatch)
     monkeypatch.setattr(scenarios, "next_command", lambda *_: "./halab recover")
     for name, seconds in (("_TICK", 0.005), ("_BASELINE", 0.1), ("_CHECKS", 0.1), ("_BOOT", 0.1), ("_SEEN", 0)):
