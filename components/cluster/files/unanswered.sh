@@ -51,6 +51,12 @@ may_fence() {
     [[ $state == *'stonith-enabled="true"'* ]] && grep -Eq "<resource id=\"$node\" .* managed=\"true\"" <<<"$state"
 }
 
+spare() {
+    say "answers again, and is not fenced"
+    # Pacemaker keeps this count until a fencing, and at its threshold on every member it would fence.
+    exec attrd_updater --name "fail-count-$node#monitor_$CRM_alert_interval" --delete
+}
+
 fence() {
     local action=--reboot
     [[ $(property stonith-action reboot) == reboot ]] || action=--fence
@@ -63,11 +69,7 @@ silent=0
 while quorate=$(crm_node --quorum 2>/dev/null); do
     sleep "$attempt_seconds" &
     if answers; then
-        if [[ $quorate == 1 ]]; then
-            say "answers again, and is not fenced"
-            # Pacemaker keeps this count until a fencing, and at its threshold on every member it would fence.
-            exec attrd_updater --name "fail-count-$node#monitor_$CRM_alert_interval" --delete
-        fi
+        [[ $quorate != 1 ]] || spare
         silent=0
     elif [[ $quorate == 1 && $(crm_node --quorum) == 1 ]] && has_network; then
         ((silent += 1))
@@ -75,7 +77,12 @@ while quorate=$(crm_node --quorum 2>/dev/null); do
         silent=0
     fi
     wait
-    if is_fenced || is_reconnected; then exit 0; fi
+    if is_fenced; then exit 0; fi
+    if is_reconnected; then
+        # The network may have returned just after the last question.
+        if [[ $quorate == 1 ]] && answers; then spare; fi
+        exit 0
+    fi
     if ((silent >= ATTEMPTS)); then
         may_fence || exit 0
         fence && exit 0
