@@ -22,6 +22,7 @@ from halab.host import apparmor, doctor
 from halab.host.doctor import Verdict
 from halab.host.equipment import kernel, own_tools, qemu
 from halab.project import ROOT
+from halab.selftest import workbench
 from halab.snapshot import host
 from halab.snapshot.manifest import Host
 from halab.stack import hypervisors
@@ -191,3 +192,8 @@ def test_the_ram_of_an_earlier_release_resumes_on_halabs_qemu_or_else_on_the_hos
     saved, backend = Host(EMBEDDED, "qemu", saved_under, ""), backend_of(workspace)
     assert (host.differs(saved, host.here(backend)) is None) is resumes
     assert host.needs_hosts_packages(saved, backend) is needs_packages
+
+
+def test_no_python_stands_in_for_a_copy_in_a_folder_of_the_users(tmp_path: Path) -> None:
+    with pytest.raises(RefusedError, match=r"is a copy of the host's Python; run \./halab test"):
+        workbench._stand_in_for(tmp_path / ".venv/bin/python", print)

@@ -14,7 +14,7 @@ from pathlib import Path
 
 from halab import children, image, tools
 from halab.backend.hypervisor.paths import state_folder
-from halab.errors import HalabError
+from halab.errors import HalabError, RefusedError
 from halab.image import cache, spec
 from halab.project import cache_root
 from halab.selftest.tiers import search_path
@@ -58,7 +58,7 @@ def entering(project: Path, say: Callable[[str], None], *, may_build: bool, need
     shared += [os.environ[name] for name in _NAMING_PATHS if os.environ.get(name)]
     interpreter = Path(sys.executable).resolve()
     if Path(sys.base_prefix) == Path("/usr"):
-        stand_in = _debians_python(say)
+        stand_in = _stand_in_for(interpreter, say)
     else:
         stand_in = interpreter
         shared.append(sys.base_prefix)
@@ -72,8 +72,10 @@ def variables() -> dict[str, str]:
     return {"HOSTS_APT_CONF": hosts_apt.settings_as_text()}
 
 
-def _debians_python(say: Callable[[str], None]) -> Path:
-    """A Python that is a package of the host does not run in another root."""
+def _stand_in_for(interpreter: Path, say: Callable[[str], None]) -> Path:
+    """Debian's Python, because one that is a package of the host does not run in another root."""
+    if interpreter.parent != Path("/usr/bin"):  # Anywhere else, the stand-in could replace a file of the user's.
+        raise RefusedError(f"test: {interpreter} is a copy of the host's Python; run ./halab test")
     try:
         return python.ensure(cache_root(), say)
     except SetupError as error:
