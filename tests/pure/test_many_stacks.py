@@ -246,7 +246,7 @@ def test_its_vms_are_no_one_else_s(project: Path, monkeypatch: pytest.MonkeyPatc
     state_of(cloud, "pulumi:pulumi:Stack", "libvirt")
     vms = [Running(index, node.domain, 1024, 0, 1 << 20, None) for index, node in enumerate(cloud.topology.nodes)]
     monkeypatch.setattr(admission, "running", lambda: vms)
-    monkeypatch.setattr(capacity, "memory", lambda: 8192)
+    monkeypatch.setattr(capacity, "memory", lambda: _TOO_LITTLE)
     assert admission.look(cloud, backend_of(cloud, EMBEDDED, NodeKind.KVM)).shortages == ()
     (line,) = admission.look(other, backend_of(other, EMBEDDED, NodeKind.KVM)).shortages
     assert f"stack collapsed {len(vms) * (1024 + budget.QEMU_OVERHEAD)} MiB" in line
@@ -406,17 +406,20 @@ def test_a_stack_that_another_command_is_changing_is_not_taken_down(
 
 # The room for an up
 
+#: MiB of a host that has no room for the default cloud, whether its nodes are VMs or containers.
+_TOO_LITTLE = budget.RESERVE + 1024
+
 
 def test_an_up_without_room_is_one_line_with_the_shortfall_and_makes_nothing(
     project: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    monkeypatch.setattr(capacity, "memory", lambda: 8192)
+    monkeypatch.setattr(capacity, "memory", lambda: _TOO_LITTLE)
     assert run(["up"]) == 2
     said = capsys.readouterr().err
     assert said.count("\n") == 1
     workspace = Workspace(project, derive(load(project, "collapsed")), Path(os.environ["HALAB_STATE"]))
     need = hypervisors.expected_kind(workspace).memory(workspace.topology)
-    assert f"memory: {need + budget.RESERVE - 8192} MiB short" in said
+    assert f"memory: {need + budget.RESERVE - _TOO_LITTLE} MiB short" in said
     assert "--overcommit" in said
     assert not Path(os.environ["HALAB_STATE"]).exists()
 
@@ -427,7 +430,7 @@ def test_overcommit_goes_on_and_says_what_is_short(
     def reached(*arguments: object, **options: object) -> None:
         raise RefusedError("reached the doctor")
 
-    monkeypatch.setattr(capacity, "memory", lambda: 8192)
+    monkeypatch.setattr(capacity, "memory", lambda: _TOO_LITTLE)
     monkeypatch.setattr(doctor, "require", reached)
     assert run(["up", "--overcommit"]) == 2
     said = capsys.readouterr()
@@ -491,7 +494,7 @@ def test_what_was_let_in_is_not_asked_again_while_it_runs_but_growth_is(
 
 def test_vms_of_nobody_we_know_take_memory_too(project: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(admission, "running", lambda: [Running(1, "windows", 4096, 0, 1, None)])
-    monkeypatch.setattr(capacity, "memory", lambda: 8192)
+    monkeypatch.setattr(capacity, "memory", lambda: _TOO_LITTLE)
     workspace = Workspace.load(project, "collapsed")
     (line,) = admission.look(workspace, backend_of(workspace, EMBEDDED, NodeKind.KVM)).shortages
     assert f"other VMs {4096 + budget.QEMU_OVERHEAD} MiB" in line
@@ -500,7 +503,7 @@ def test_vms_of_nobody_we_know_take_memory_too(project: Path, monkeypatch: pytes
 def test_a_preview_warns_of_what_an_up_would_be_refused_for(
     project: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    monkeypatch.setattr(capacity, "memory", lambda: 8192)
+    monkeypatch.setattr(capacity, "memory", lambda: _TOO_LITTLE)
     assert run(["preview", "--model", "--json"]) == 0
     (warning,) = json.loads(capsys.readouterr().out)["warnings"]
     assert "MiB short" in warning
