@@ -21,7 +21,7 @@ from tests.stock.user import User
 pytestmark = [
     pytest.mark.thorough,
     pytest.mark.early(1),  # It takes the processor time that the other files leave, so it needs them beside it.
-    pytest.mark.timeout(2400),
+    pytest.mark.timeout(4800),  # For that reason one test may last as long as the whole tier.
     pytest.mark.skipif(os.geteuid() != 0, reason="namespaces are made as root"),
 ]
 ENFORCED = re.compile(r"libvirt-[0-9a-f-]{36} \(enforce\)")
