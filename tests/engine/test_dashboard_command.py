@@ -89,6 +89,8 @@ def test_the_page_shows_a_cloud_and_a_fault_is_run_only_when_it_was_confirmed(fo
         clicks = ["run-vip-owner-off", "confirm-no", "run-vip-owner-off", "confirm-yes"]
         browser.run(f"{json.dumps(clicks)}.forEach(id => document.getElementById(id).click())")
         browser.until("document.querySelector('#injected table') !== null")
+        # The result is shown while the run still cleans up.
+        browser.until("!document.querySelector('#injected h2').innerText.endsWith('is running')")
         assert asked() == [f"vip-owner-off; restore ''; {DESCRIPTION}"]
         assert "vip-owner-off was survived" in browser.run("document.getElementById('injected').innerText")
 
