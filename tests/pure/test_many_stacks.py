@@ -246,7 +246,7 @@ def test_its_vms_are_no_one_else_s(project: Path, monkeypatch: pytest.MonkeyPatc
     state_of(cloud, "pulumi:pulumi:Stack", "libvirt")
     vms = [Running(index, node.domain, 1024, 0, 1 << 20, None) for index, node in enumerate(cloud.topology.nodes)]
     monkeypatch.setattr(admission, "running", lambda: vms)
-    monkeypatch.setattr(capacity, "memory", lambda: _TOO_LITTLE)
+    monkeypatch.setattr(capacity, "memory", lambda: 8192)
     assert admission.look(cloud, backend_of(cloud, EMBEDDED, NodeKind.KVM)).shortages == ()
     (line,) = admission.look(other, backend_of(other, EMBEDDED, NodeKind.KVM)).shortages
     assert f"stack collapsed {len(vms) * (1024 + budget.QEMU_OVERHEAD)} MiB" in line
@@ -494,7 +494,7 @@ def test_what_was_let_in_is_not_asked_again_while_it_runs_but_growth_is(
 
 def test_vms_of_nobody_we_know_take_memory_too(project: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(admission, "running", lambda: [Running(1, "windows", 4096, 0, 1, None)])
-    monkeypatch.setattr(capacity, "memory", lambda: _TOO_LITTLE)
+    monkeypatch.setattr(capacity, "memory", lambda: 8192)
     workspace = Workspace.load(project, "collapsed")
     (line,) = admission.look(workspace, backend_of(workspace, EMBEDDED, NodeKind.KVM)).shortages
     assert f"other VMs {4096 + budget.QEMU_OVERHEAD} MiB" in line

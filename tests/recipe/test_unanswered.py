@@ -18,6 +18,8 @@ NODE = "127.0.0.1"
 MANAGED = f'<cluster_options stonith-enabled="true"/>\n<resource id="{NODE}" role="Stopped" managed="true"/>'
 #: Pacemaker's controller is gone after so many questions for the quorum, which ends the agent.
 _QUESTIONS = 20
+#: A cibadmin for a node that is reconnected, and not fenced.
+_RECONNECTED = 'case "$*" in *node_fenced*) exit 105 ;; esac'
 
 
 @pytest.fixture
@@ -64,13 +66,12 @@ def test_a_node_that_answers_is_spared_and_its_failure_no_longer_counts(tmp_path
 
 def test_the_failure_no_longer_counts_if_pacemaker_has_reconnected_between_two_questions(tmp_path: Path) -> None:
     answers_from_the_second_question = f"! mkdir {tmp_path}/asked-once 2>/dev/null"
-    is_only_reconnected = 'case "$*" in *node_fenced*) exit 105 ;; esac'
-    changes = calls(tmp_path, 0, timeout=answers_from_the_second_question, cibadmin=is_only_reconnected)
+    changes = calls(tmp_path, 0, timeout=answers_from_the_second_question, cibadmin=_RECONNECTED)
     assert changes == ["attrd_updater --name"]
 
 
 def test_the_failure_still_counts_if_only_another_member_reaches_the_node(tmp_path: Path, hung: int) -> None:
-    assert calls(tmp_path, hung, cibadmin='case "$*" in *node_fenced*) exit 105 ;; esac') == []
+    assert calls(tmp_path, hung, cibadmin=_RECONNECTED) == []
 
 
 @pytest.mark.parametrize(
