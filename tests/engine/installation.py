@@ -5,8 +5,9 @@ from __future__ import annotations
 import os
 import subprocess
 import sys
-import sysconfig
 from pathlib import Path
+
+import pytest
 
 from halab.project import ROOT
 from halab.selftest.checkout import copy_checkout
@@ -29,7 +30,7 @@ def install(folder: Path) -> Path:
         run("git", *command, cwd=repository)
     run(sys.executable, "-m", "venv", "--without-pip", venv, cwd=folder)
     (packages,) = venv.glob("lib/*/site-packages")
-    (packages / "dependencies.pth").write_text(sysconfig.get_path("purelib"))
+    (packages / "dependencies.pth").write_text(str(Path(pytest.__file__).parents[1]))
     options = ("--quiet", "--no-deps", "--ignore-installed", "--no-compile")
     run(venv / "bin/python", "-m", "pip", "install", *options, f"git+file://{repository}", cwd=folder)
     return venv

@@ -48,6 +48,12 @@ def test_the_five_architectures_and_the_images_come_with_it(halab: Halab) -> Non
     assert "controller" in halab("image", "list")
 
 
+def test_halab_s_own_tests_do_not_come_with_it_and_their_command_says_so(halab: Halab, folder: Path) -> None:
+    assert list(folder.glob("venv/lib/*/site-packages/halab/selftest")) == []
+    with pytest.raises(AssertionError, match=r"test: the package has no tests; run \./halab test in a checkout"):
+        halab("test")
+
+
 def test_the_examples_work_by_name_and_a_wrong_name_leads_to_them(halab: Halab, folder: Path) -> None:
     assert json.loads(halab("preview", "--stack", "trial", "--json"))["failures"] == []
     halab("new", "all", "--example", "full")

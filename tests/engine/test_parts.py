@@ -10,9 +10,9 @@ import pytest
 
 from halab.cli.app import run
 from halab.project import ROOT
-from halab.selftest import journal, levels
-from halab.selftest.command import Asked, _level
-from halab.selftest.parts import PARTS
+from halab.selftest import journal, levels, parts
+from halab.selftest.command import Asked, _stages
+from halab.selftest.parts import BENCHMARKS, PARTS
 from halab.selftest.tiers import Tier, run_tiers
 
 STORY = """
@@ -20,14 +20,14 @@ import pytest
 
 def test_it_comes_up(): ...
 
-@pytest.mark.long("hosts-faults")
+@pytest.mark.long("vms")
 def test_a_host_is_lost(): ...
 
-@pytest.mark.long("hosts-life")
+@pytest.mark.long("hosts")
 def test_a_node_is_replaced(worker_id):
     assert worker_id == "master"
 
-@pytest.mark.long("hosts-faults", "hosts-life")
+@pytest.mark.long("vms", "hosts")
 def test_it_goes_down(): ...
 """
 UNRELATED_TESTS = """
@@ -35,9 +35,14 @@ import pytest
 
 def test_short(): ...
 
-@pytest.mark.long("hosts-life", alone=True)
+@pytest.mark.long("hosts", alone=True)
 def test_by_itself(): ...
 """
+#: The parts of 1c9eb354.
+RELEASED = """engine pulumi api tutorial incidents changes releases upgrades upgrade-instances faults hung cut tenants
+measurement soak planted-galera planted-writer planted-others planted-hidden imports alarms-collapsed alarms-keepalived
+architectures instances services ceph ceph-tempest ceph-vms nested-kvm vms hosts-faults hosts-life stock-host
+stock-cloud stock-pulumi"""
 
 
 def run_lab(folder: Path, level: levels.Level, **files: str) -> Tier:
@@ -52,7 +57,7 @@ def test_a_quiet_part_runs_its_tests_in_one_process_with_the_short_ones_of_their
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("halab.host.capacity.memory", lambda: 64 * 1024)
-    level = _level(Asked(parts=("hosts-life",)))
+    level = _stages(Asked(parts=("hosts",)))["hosts"]
     tier = run_lab(tmp_path, level, a=STORY, b=UNRELATED_TESTS, c="def test_of_no_part(): ...")
     ran = [entry.test.partition("::test_")[2] for entry in journal.read(tmp_path / "journal") if entry.outcome]
     assert ran == ["it_comes_up", "a_node_is_replaced", "it_goes_down", "by_itself"]
@@ -69,20 +74,29 @@ def test_a_long_test_without_a_known_part_fails_even_a_level_that_leaves_it_out(
 
 
 def test_a_part_names_exactly_the_tiers_that_have_its_tests() -> None:
-    tiers: dict[str, set[str]] = {"alarms-collapsed": {"lab"}, "alarms-keepalived": {"lab"}}  # test_false_alarms.py
+    tiers = {f"alarms-{stack}": {"benchmarks"} for stack in ("collapsed", "keepalived")}  # test_false_alarms.py
     for file in (ROOT / "tests").glob("*/**/*.py"):
-        if file.name not in ("test_parts.py", "test_tiers.py"):
+        if file.name not in ("test_parts.py", "test_tiers.py", "test_resuming.py"):
             for name in re.findall(r'mark\.long\("([\w-]+)"', file.read_text()):
                 tiers.setdefault(name, set()).add(file.relative_to(ROOT).parts[1])
-    assert tiers == {part.name: set(part.tiers) for part in PARTS}
+    assert tiers == {part.name: set(part.tiers) for part in (*PARTS, *BENCHMARKS)}
 
 
-def test_a_part_implies_long_and_builds_only_what_it_needs_and_that_once() -> None:
-    soak = _level(Asked(parts=("soak",)))
-    assert soak == _level(Asked((levels.LONG,), parts=("soak", "soak")))
-    assert soak.complete
-    assert soak.builds == ()
-    assert _level(Asked(parts=("pulumi", "engine"))).builds == (("engine", ("tests.engine.cli.build",)),)
+def test_a_part_implies_long_runs_once_and_builds_only_what_it_needs() -> None:
+    stages = _stages(Asked(parts=("faults",)))
+    assert stages == _stages(Asked((levels.LONG,), parts=("faults", "faults")))
+    assert (stages["faults"].complete, stages["faults"].builds) == (True, ())
+    assert _stages(Asked(parts=("engine",)))["engine"].builds == (("engine", ("tests.engine.cli.build",)),)
+
+
+def test_long_is_what_ci_runs_and_then_every_part_but_no_benchmark() -> None:
+    stages = _stages(Asked((levels.LONG,)))
+    assert list(stages) == ["--all", *(part.name for part in PARTS)]
+    assert {tier for level in stages.values() for tier in level.tiers} == set(levels.TIERS)
+
+
+def test_the_name_of_every_released_part_is_still_taken() -> None:
+    assert [name for name in RELEASED.split() if len(parts.named([name])) != 1] == []
 
 
 @pytest.mark.parametrize("option", ["--part=nope", "--part=", "--fast", "--all", "--all-variants", "--tier=lab"])
@@ -95,7 +109,7 @@ def test_an_unknown_part_or_a_contradiction_is_refused_in_one_line(
     assert "--part" in refusal
 
 
-def test_the_help_lists_every_part(capsys: pytest.CaptureFixture[str]) -> None:
-    run(["test", "--help"])
-    words = re.findall(r"[\w-]+", capsys.readouterr().out)
-    assert [part.name for part in PARTS if part.name not in words] == []
+def test_the_refusal_of_an_unknown_name_lists_every_part_and_benchmark(capsys: pytest.CaptureFixture[str]) -> None:
+    run(["test", "--benchmark", "nope"])
+    words = re.findall(r"[\w-]+", capsys.readouterr().err)
+    assert [part.name for part in (*PARTS, *BENCHMARKS) if part.name not in words] == []

@@ -6,102 +6,27 @@ That time grows faster than the cloud, because Pulumi's SDK searches all earlier
 
 from __future__ import annotations
 
-import os
-import shutil
-import subprocess
-import sys
-from collections.abc import Mapping
-from dataclasses import dataclass
 from pathlib import Path
 
 import pytest
-import yaml
 
 from tests.engine.cli import build, home
 from tests.engine.notes import NOTES
+from tests.engine.support.previews import preview, run, with_large_stacks
 
 pytestmark = [pytest.mark.early(6), pytest.mark.thorough]
-ROOT = Path(__file__).parents[2]
-FOLDERS = ("components", "src", "cloud-init", "images", "plugins", "stacks")
 
 
 @pytest.fixture(scope="module")
 def project(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """A checkout whose stacks are the examples too, and some with instances on very many computes."""
-    made = tmp_path_factory.mktemp("project")
-    for folder in FOLDERS:
-        shutil.copytree(ROOT / folder, made / folder, symlinks=True, ignore=shutil.ignore_patterns("__pycache__"))
-    for file in ("Pulumi.yaml", "__main__.py", "pyproject.toml"):
-        shutil.copy(ROOT / file, made / file)
-    home.share_environment(made)
-    for example in (made / "stacks" / "examples").glob("Pulumi.*.yaml"):
-        shutil.copy(example, made / "stacks" / example.name)
-    document = yaml.safe_load((made / "stacks" / "Pulumi.instances.yaml").read_text())
-    roles = document["config"]["halab:stack"]["roles"]
-    roles["controller"]["count"] = 15
-    for computes in (100, 488):
-        roles["compute"]["count"] = computes
-        (made / "stacks" / f"Pulumi.computes-{computes}.yaml").write_text(yaml.safe_dump(document))
-    roles["compute"]["count"] = 283
-    hosts = {f"lab-{n}": {"address": f"192.0.2.{n}", "memory": 131072} for n in range(1, 11)}
-    for name in list(hosts)[1:]:
-        hosts[name]["uri"] = f"qemu+ssh://{name}.invalid/system"
-    document["config"]["halab:stack"]["hypervisor"] = {"hosts": hosts}
-    (made / "stacks" / "Pulumi.ten-hosts.yaml").write_text(yaml.safe_dump(document))
-    return made
-
-
-@dataclass(frozen=True)
-class Cost:
-    """`seconds` of processor time of a command and all it started; `mib` of the largest of these processes."""
-
-    seconds: float
-    mib: int
-
-
-#: A process begins with the peak memory of the one that started it: so a small one does that, not pytest.
-MEASURE = """import os, sys
-_, status, spent = os.wait4(os.spawnv(os.P_NOWAIT, sys.argv[1], sys.argv[1:]), 0)
-print(status, spent.ru_utime + spent.ru_stime, spent.ru_maxrss // 1024)
-"""
-
-
-def run(project: Path, command: list[str], environment: Mapping[str, str]) -> tuple[str, Cost]:
-    """What a command said, which must succeed."""
-    measured = [sys.executable, "-c", MEASURE, *command]
-    said = subprocess.check_output(
-        measured, env={**os.environ, **environment}, cwd=project, stderr=subprocess.STDOUT, text=True
-    )
-    status, seconds, mib = said.split()[-3:]
-    assert status == "0", said[-4000:]
-    return said, Cost(float(seconds), int(mib))
+    return with_large_stacks(tmp_path_factory.mktemp("project"))
 
 
 @pytest.mark.timeout(900)
-@pytest.mark.parametrize(
-    ("stack", "nodes", "seconds", "mib"),
-    [
-        pytest.param("per-service", 55, 45, 250, marks=pytest.mark.long("engine", alone=True)),
-        ("large", 117, 45, 280),
-        pytest.param("computes-100", 117, 120, 420, marks=pytest.mark.long("engine", alone=True)),
-        pytest.param("ten-hosts", 300, 330, 720, marks=pytest.mark.long("engine", alone=True)),
-        pytest.param("computes-488", 505, 560, 1100, marks=pytest.mark.long("engine", alone=True)),
-    ],
-)
-def test_a_preview_of_a_large_cloud_stays_within_its_time_and_memory(
-    project: Path, stack: str, nodes: int, seconds: int, mib: int, state: Path
-) -> None:
-    environment = {
-        "PYTHONPATH": f"{project}:{project / 'src'}",
-        "PYTHONSAFEPATH": "1",
-        "HALAB_STATE": str(state),
-    }
-    said, cost = run(project, [sys.executable, "-m", "halab", "preview", "--stack", stack], environment)
-    print(f"{stack}: {cost}")
-    assert f"{nodes} nodes" in said
-    assert "up would create everything" in said
-    assert cost.seconds < seconds
-    assert cost.mib < mib
+def test_a_preview_of_a_large_cloud_stays_within_its_time_and_memory(project: Path, state: Path) -> None:
+    cost = preview(project, "large", 117, state)
+    assert cost.seconds < 45
+    assert cost.mib < 280
 
 
 @pytest.mark.skipif(bool(build.reason()), reason=build.reason())

@@ -14,7 +14,7 @@ import pytest
 from halab.errors import RefusedError
 from halab.host.waiting import wait_for
 from halab.selftest import levels
-from halab.selftest.command import Asked, _level, report
+from halab.selftest.command import Asked, _level, _refuse_contradictions, report
 from halab.selftest.tiers import Tier, run_tiers
 
 #: Stands for the build of the lab's images; it ends by itself only where they are `built`.
@@ -88,18 +88,43 @@ def interrupt(request: pytest.FixtureRequest) -> Iterator[None]:
     signal.signal(signal.SIGINT, before)
 
 
-@pytest.mark.usefixtures("interrupt")
-def test_an_interrupted_lab_takes_down_what_it_brought_up(tmp_path: Path) -> None:
+def interrupt_the_lab(folder: Path, number: signal.Signals = signal.SIGINT) -> None:
     def when_up() -> None:
-        if wait_for((tmp_path / "up").exists, 60):
-            os.kill(os.getpid(), signal.SIGINT)
+        if wait_for((folder / "up").exists, 60):
+            os.kill(os.getpid(), number)
 
-    (tmp_path / "built").touch()
+    (folder / "built").touch()
     interrupter = Thread(target=when_up)
     interrupter.start()
     with pytest.raises(KeyboardInterrupt):
-        run_tiers(project(tmp_path, "'well'"), ["lab"], levels.ALL, tmp_path / "journal")
+        run_tiers(folder, ["lab"], levels.ALL, folder / "journal")
     interrupter.join()
+
+
+@pytest.mark.usefixtures("interrupt")
+def test_an_interrupted_lab_takes_down_what_it_brought_up(tmp_path: Path) -> None:
+    interrupt_the_lab(project(tmp_path, "'well'"))
+    assert (tmp_path / "down").exists()
+
+
+def test_an_interrupted_worker_gets_the_time_that_it_needs_to_take_its_cloud_down(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("halab.selftest.tiers._workers", lambda *_: ["--numprocesses=2"])
+    project(tmp_path, "'well'")
+    (tmp_path / "tests/lab/test_it.py").write_text(LAB.replace("    yield", "    yield\n    time.sleep(2)"))
+    impatient = "from xdist.workermanage import NodeManager\nNodeManager.EXIT_TIMEOUT = 0.2"
+    (tmp_path / "tests/lab/conftest.py").write_text(impatient)
+    interrupt_the_lab(tmp_path)
+    assert (tmp_path / "down").exists()
+
+
+def test_a_closed_terminal_is_an_interrupt(tmp_path: Path) -> None:
+    before = signal.signal(signal.SIGHUP, signal.SIG_DFL)
+    try:
+        interrupt_the_lab(project(tmp_path, "'well'"), signal.SIGHUP)
+    finally:
+        signal.signal(signal.SIGHUP, before)
     assert (tmp_path / "down").exists()
 
 
@@ -111,7 +136,7 @@ def test_quick(): ...
 @pytest.mark.thorough
 def test_thorough(): ...
 
-@pytest.mark.long("soak")
+@pytest.mark.long("faults")
 def test_long(): ...
 """
 
@@ -175,4 +200,4 @@ def test_a_level_says_what_it_builds_and_how_long_it_takes_and_two_levels_are_re
     assert "a Debian root for the tests, the four images" in said
     assert f"{levels.DEFAULT.minutes[1]} min with an empty cache" in said
     with pytest.raises(RefusedError, match="--fast and --all: take one level"):
-        _level(Asked((levels.FAST, levels.ALL)))
+        _refuse_contradictions(Asked((levels.FAST, levels.ALL)))

@@ -44,6 +44,10 @@ def described(stack: str, text: str, domain_type: str | None = "lxc") -> Iterato
         made.remove_project()
 
 
+def attach(stack: Cli) -> Cloud:
+    return Cloud.attach(stack.stack, project=stack.folder / "p", state=stack.folder / "s")
+
+
 def shipped(stack: str) -> str:
     """The text of a stack file that comes with halab."""
     example = ROOT / "stacks" / "examples" / f"Pulumi.{stack}.yaml"
@@ -85,7 +89,7 @@ def survives_the_vip_owner_s_loss(stack: Cli, fault: str, *options: str) -> str:
     assert [phase for phase in result["phases"]["database"] if phase["setting"].startswith("timers.")]
     assert list(result["fenced"]) == result["victims"]
     (victim,) = result["victims"]
-    with Cloud.attach(stack.stack, project=stack.folder / "p", state=stack.folder / "s") as cloud:
+    with attach(stack) as cloud:
         # or a query that was under way would hold its API for two hours
         assert sh(cloud, victim, "cat /proc/sys/net/ipv4/tcp_keepalive_time") == "5"
         assert_survivors_were_told(cloud, victim, result["began"])

@@ -10,14 +10,23 @@ from tests.lab.cli import Cli, cli
 from tests.lab.cloud import STACK_FILES
 
 
+def _stack_of(test: pytest.Item) -> Cli | None:
+    for marker in test.iter_markers("halab"):
+        if "state" in marker.kwargs:
+            return Cli(marker.args[0], marker.kwargs["state"].parent)
+    return None
+
+
 @pytest.fixture
 def processes(request: pytest.FixtureRequest) -> Iterator[list[Process]]:
     """The processes of the cloud at the end of the test. None may be left if the plugin then takes the cloud down."""
-    marker = next(marker for marker in request.node.iter_markers("halab") if "state" in marker.kwargs)
-    stack, keep = Cli(marker.args[0], marker.kwargs["state"].parent), request.config.getoption("halab_keep")
+    stack = _stack_of(request.node)
+    assert stack is not None
     if not stack.folder.exists():
-        if not keep:
-            request.node.getparent(pytest.Module).addfinalizer(stack.remove_project)
+        if not request.config.getoption("halab_keep"):
+            files = {test.path for test in request.session.items if _stack_of(test) == stack}
+            lifetime = request.session if len(files) > 1 else request.node.getparent(pytest.Module)
+            lifetime.addfinalizer(stack.remove_project)
         stack.create_project(*STACK_FILES[stack.folder])
     found: list[Process] = []
     yield found

@@ -1,4 +1,4 @@
-"""The smallest cloud that evacuates instances, and what a running instance must survive."""
+"""The clouds that evacuate instances, and what a running instance must survive."""
 
 from __future__ import annotations
 
@@ -9,7 +9,10 @@ from halab.fault import Fault, Scenario, checkers, faults, workloads
 from halab.fault.catalog import core
 from halab.verify import volumes
 from halab.verify.command import context
+from tests.lab.cloud import own_cloud
 
+#: The files of the part `tenants` share this cloud.
+INSTANCES = own_cloud("instances", fence_proof=False, golden=False)
 ONE_CONTROLLER = """
 config:
   halab:stack:

@@ -1,4 +1,4 @@
-"""The example `ceph`: its faults, a rebuilt node, a snapshot, and tempest."""
+"""The example `ceph`: resets, its faults, a rebuilt node, a snapshot, and tempest."""
 
 import json
 
@@ -16,12 +16,17 @@ from tests.lab.cli import LIMIT, cli
 from tests.lab.cloud import own_cloud, sh, undone
 from tests.lab.incidents.health import status
 from tests.lab.instances import assert_evacuated
+from tests.lab.support.resets import assert_resets_to_both_baselines
 
 pytestmark = [
     pytest.mark.long("ceph"),
     pytest.mark.timeout(2 * LIMIT),
     own_cloud("ceph", fence_proof=False, golden=False),
 ]
+
+
+def test_after_its_tenants_work_a_reset_makes_the_cloud_equal_its_baseline(cloud: Cloud) -> None:
+    assert_resets_to_both_baselines(cloud)
 
 
 @pytest.mark.parametrize("name", WITH_CEPH)

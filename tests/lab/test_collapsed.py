@@ -149,7 +149,7 @@ def test_a_bundle_of_logs_holds_no_secret(cloud: Cloud, tmp_path: Path) -> None:
             assert [name for name, value in sought.items() if value in text] == [], member.name
 
 
-@pytest.mark.long("incidents")
+@pytest.mark.long("incidents", alone=True)
 def test_a_fork_has_what_was_saved_and_what_happens_to_it_stays_there(cloud: Cloud) -> None:
     row = "mysql -N -e 'SELECT n FROM kept.t'; cat /srv/halab-shared/glance/kept; test ! -e /etc/issue"
     sh(cloud, "controller-1", "mysql -e 'CREATE DATABASE kept; CREATE TABLE kept.t (n INT PRIMARY KEY) SELECT 7 AS n'")
@@ -173,7 +173,7 @@ def test_a_fork_has_what_was_saved_and_what_happens_to_it_stays_there(cloud: Clo
     cli(cloud).run("status")
 
 
-@pytest.mark.long("incidents")
+@pytest.mark.long("incidents", alone=True)
 def test_a_controller_is_rebuilt_with_its_peers_keys_while_the_other_nodes_run_on(cloud: Cloud) -> None:
     before = cli(cloud).containers()
     sh(cloud, "controller-2", "touch /root/old")
@@ -195,7 +195,7 @@ def test_a_killed_libvirtd_costs_no_node_and_a_container_it_left_behind_does_not
     cloud.wait_healthy(300)
 
 
-@pytest.mark.long("incidents")
+@pytest.mark.long("incidents", alone=True)
 def test_after_a_reboot_of_the_host_up_brings_the_cloud_back_with_its_data(cloud: Cloud) -> None:
     sh(cloud, "controller-3", "mysql -e 'CREATE DATABASE before_reboot'")
     cloud.close()
@@ -225,13 +225,13 @@ def test_a_reset_takes_a_restored_cloud_back_to_the_new_one(cloud: Cloud) -> Non
     assert observe(cloud) == expected
 
 
-@pytest.mark.long("incidents")
+@pytest.mark.long("incidents", alone=True)
 def test_a_controller_that_is_cut_off_is_fenced(cloud: Cloud) -> None:
     result = cli(cloud).json("fault", "run", "network-cut", "--no-restore", "--limit", "400")
     assert list(result["fenced"]) == result["victims"]
 
 
-@pytest.mark.long("incidents")
+@pytest.mark.long("incidents", alone=True)
 def test_all_off_runs_in_containers_and_says_what_they_cannot_show(cloud: Cloud) -> None:
     said = cli(cloud).run("fault", "run", "all-off", "--no-restore", "--limit", "400")
     assert "0 lost" in said

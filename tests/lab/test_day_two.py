@@ -13,7 +13,7 @@ from halab.fault import workloads
 from halab.project import ROOT
 from tests.engine.cli import build
 from tests.lab.cli import LIMIT, Cli
-from tests.lab.cloud import described, sh, shipped
+from tests.lab.cloud import attach, described, sh, shipped
 from tests.lab.day_two import fencings, hosts, servers_on, services_that_list, undisturbed
 from tests.lab.support.own_changes import UP, change
 from tests.lab.support.plain_pulumi import UP as PULUMI_UP
@@ -34,7 +34,7 @@ def lab() -> Iterator[Cli]:
 
 @pytest.fixture(scope="module")
 def attached(lab: Cli) -> Iterator[Cloud]:
-    with Cloud.attach(lab.stack, project=lab.folder / "p", state=lab.folder / "s") as cloud:
+    with attach(lab) as cloud:
         yield cloud
 
 

@@ -1,4 +1,7 @@
-"""examples/test_writer_partition.py as a user runs it: from an empty folder, with halab installed by pip."""
+"""examples/test_writer_partition.py as a user runs it: from an empty folder, with halab installed by pip.
+
+test_foreign_host.py runs it under plain pytest.
+"""
 
 from __future__ import annotations
 
@@ -56,11 +59,6 @@ def run(folder: Path) -> Iterator[Callable[..., str]]:
 def test_the_example_passes_under_xdist(run: Callable[..., str], folder: Path) -> None:
     (folder / "lab/conftest.py").write_text(CONFTEST.format("golden=False, fence_proof=False"))
     assert " 1 passed" in run("-n", "2")
-
-
-@pytest.mark.long("api", alone=True)
-def test_the_example_passes_under_plain_pytest(run: Callable[..., str]) -> None:
-    assert " 1 passed" in run()
 
 
 @pytest.mark.long("api", alone=True)

@@ -25,7 +25,7 @@ from tests.engine import installation
 from tests.engine.cli import build
 from tests.lab import own_fault
 from tests.lab.cli import LIMIT, Cli
-from tests.lab.cloud import described, shipped
+from tests.lab.cloud import attach, described, shipped
 from tests.lab.support.own_changes import change
 from tests.lab.support.plain_pulumi import UP, pulumi, with_pulumi
 
@@ -34,10 +34,6 @@ pytestmark = [*build.needed(), pytest.mark.long("extensions"), pytest.mark.timeo
 EXAMPLE = ROOT / "examples/designate"
 ZONE, NAME, ADDRESS = "lab.example.org.", "www.lab.example.org.", "192.0.2.80"
 _RESOLVER = Path(__file__).with_name("resolver.sh")
-
-
-def attach(lab: Cli) -> Cloud:
-    return Cloud.attach(lab.stack, project=lab.folder / "p", state=lab.folder / "s")
 
 
 def name_servers(cloud: Cloud) -> list[str]:

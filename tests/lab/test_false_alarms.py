@@ -1,4 +1,4 @@
-"""Under the profile `fast`, no layer takes a healthy node for lost."""
+"""Under the profile `fast`, no layer takes a healthy node for lost. The benchmarks `alarms-*` wait longer."""
 
 from __future__ import annotations
 
@@ -6,34 +6,21 @@ import os
 import shlex
 import subprocess
 import time
-from contextlib import ExitStack
 from pathlib import Path
 
 import pytest
 
 from halab import Cloud
-from halab.fault import Scenario, checkers, faults, workloads
-from halab.fault.catalog import core
-from halab.fault.injection import Together
 from halab.snapshot.storage import folders
 from tests.lab.catalog import survives
-from tests.lab.cli import cli
-from tests.lab.cloud import own_cloud, sh
+from tests.lab.cli import LIMIT, cli
+from tests.lab.cloud import own_cloud
+from tests.lab.support.alarms import alarms, assert_no_alarm, boots, lossy_network
 
-pytestmark = pytest.mark.timeout(3600)
+pytestmark = [pytest.mark.long("half-dead"), pytest.mark.timeout(LIMIT)]
 STACKS = [
-    pytest.param(name, marks=[pytest.mark.long(f"alarms-{name}"), own_cloud(name, fence_proof=False, golden=False)])
-    for name in ("collapsed", "keepalived")
+    pytest.param(name, marks=own_cloud(name, fence_proof=False, golden=False)) for name in ("keepalived", "collapsed")
 ]
-#: A new ring, a new view of Galera, a VIP's move, an election, a lost broker, an excluded backend, a mute node.
-ALARMS = """grep -hs 'A new membership' /var/log/corosync/corosync.log
-{ cat /var/log/mysql/error.log; journalctl -o cat; } 2>/dev/null |
-    grep -E -e 'view[(]view_id|has moved to|candidate -> leader|rabbit@.* down' \\
-        -e 'is DOWN|is fenced|goes mute|was killed'; :"""
-
-
-def alarms(cloud: Cloud) -> dict[str, list[str]]:
-    return {node: sh(cloud, node, ALARMS).splitlines() for node in core(cloud.topology)}
 
 
 def lost_members(cloud: Cloud) -> list[str]:
@@ -42,25 +29,7 @@ def lost_members(cloud: Cloud) -> list[str]:
     return [line for line in every_alarm if "A new membership" in line and "left:" in line]
 
 
-def boots(cloud: Cloud) -> dict[str, str]:
-    return {node.name: node.power_state().id for node in cloud.nodes}
-
-
-def assert_no_alarm(cloud: Cloud, fault: Together, seconds: float) -> None:
-    cloud.wait_healthy(300)
-    load = {"sql": workloads.SqlInserts(), "message": workloads.Messages(), "listing": workloads.Listings()}
-    with Scenario(cloud, load) as run:
-        before, running = alarms(cloud), boots(cloud)
-        with run.inject(fault):
-            run.sleep(seconds)
-        assert boots(cloud) == running
-        assert [
-            (node, line) for node, lines in alarms(cloud).items() for line in lines if line not in before[node]
-        ] == []
-    assert run.check(checkers.single_vip_owner, checkers.no_lost_writes("sql"), checkers.delivered_once("message")).ok
-
-
-@pytest.mark.parametrize("stack", STACKS)
+@pytest.mark.parametrize("stack", STACKS, scope="class")
 class TestFast:
     def test_a_snapshot_that_takes_45_seconds_fences_nobody(
         self, cloud: Cloud, stack: str, monkeypatch: pytest.MonkeyPatch
@@ -84,19 +53,11 @@ class TestFast:
         cli(cloud).run("replace", "controller-2", "--yes")
         assert [node for node, boot in boots(cloud).items() if boot != before[node]] == ["controller-2"]
 
-    def test_ten_minutes_of_a_lossy_network_raise_no_alarm(self, cloud: Cloud, stack: str) -> None:
-        lossy = (faults.Netem(cloud.node(node), loss=0.05, delay=0.02) for node in core(cloud.topology))
-        assert_no_alarm(cloud, Together(lossy), 600)
-
-    def test_half_an_hour_of_busy_cores_raises_no_alarm(self, cloud: Cloud, stack: str) -> None:
-        with ExitStack() as busy:
-            for _ in os.sched_getaffinity(0):
-                loop = busy.enter_context(subprocess.Popen(["sh", "-c", "while :; do :; done"]))
-                busy.callback(loop.kill)
-            assert_no_alarm(cloud, Together([], "all cores are busy"), 1800)
+    def test_a_minute_of_a_lossy_network_raises_no_alarm(self, cloud: Cloud, stack: str) -> None:
+        assert_no_alarm(cloud, lossy_network(cloud), 60)
 
 
-@pytest.mark.parametrize("stack", STACKS[:1])
+@pytest.mark.parametrize("stack", STACKS[-1:])
 def test_corosync_loses_no_member_while_the_nodes_and_their_host_are_overloaded(cloud: Cloud, stack: str) -> None:
     """On two cores it loses some within the minute unless it has priority. The other services may fail their checks."""
     cloud.wait_healthy(300)

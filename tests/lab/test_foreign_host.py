@@ -199,5 +199,7 @@ def test_a_cloud_on_a_further_lab_host_comes_up_is_fenced_and_goes() -> None:
             foreign.run(f"cp -a {first.folder}/etc/ssh /etc")
             report = json.loads(foreign.run("./halab up --stack far --overcommit --json 2>err || { cat err; false; }"))
             assert (report["ok"], list(report["fence_proof"])) == (True, ["compute-1"])
+            assert {check["ok"] for check in report["checks"]} == {True}
+            assert first.sh("virsh -q -c qemu:///system list --all") == ""
             assert "none left" in foreign.run("./halab down --stack far")
         assert lab.remnants() == {}

@@ -31,8 +31,9 @@ from tests.lab.catalog import ON_HOSTS, outages
 from tests.lab.cli import LIMIT
 from tests.lab.hosts.rack import Host, Rack, rack
 from tests.lab.isolated import Isolated
+from tests.lab.trial import program_text
 
-pytestmark = [pytest.mark.long("hosts-faults"), pytest.mark.timeout(2 * LIMIT), needs_libvirt, *build.needed()]
+pytestmark = [pytest.mark.long("hosts"), pytest.mark.timeout(2 * LIMIT), needs_libvirt, *build.needed()]
 STACK = """
 config:
   halab:stack:
@@ -59,9 +60,16 @@ def lab() -> Iterator[Rack]:
         yield made
 
 
+def with_pulumi_stack(project: Isolated) -> Isolated:
+    project = replace(project, settings=home.settings(project.folder))
+    project.pulumi(f"stack init {project.stack}")
+    project.pulumi("config set overcommit true")
+    return project
+
+
 @pytest.fixture(scope="module")
 def cloud(lab: Rack) -> Isolated:
-    return lab.project("spread", STACK, hosts=lab.described(2048, with_bmc=["lab-3"]))
+    return with_pulumi_stack(lab.project("spread", STACK, hosts=lab.described(2048, with_bmc=["lab-3"])))
 
 
 def status(cloud: Isolated) -> Any:
@@ -117,9 +125,13 @@ def watched(cloud: Isolated, victim: str) -> Iterator[Callable[[str], str]]:
     assert {check["check"]: check["ok"] for check in result["checks"]}["no VIP has two owners"]
 
 
-@pytest.mark.long("hosts-faults", "hosts-life")
-def test_it_comes_up_verified_with_the_fence_proof_across_hosts(cloud: Isolated) -> None:
-    print(cloud.run("up", "--overcommit"))
+def test_plain_pulumi_builds_it_and_a_second_up_changes_nothing(cloud: Isolated) -> None:
+    assert changes(cloud.pulumi("up --yes --parallel 64")) == {"created"}
+    assert changes(cloud.pulumi("up --yes")) == set()
+
+
+def test_halab_s_up_changes_nothing_either_and_makes_the_fence_proof_across_hosts(cloud: Isolated) -> None:
+    assert json.loads(cloud.run("up", "--overcommit", "--json"))["times"] is None
     record, report = cloud.workspace.record(), status(cloud)
     assert record.verified
     assert sorted(record.fenced) == ["controller-1", "controller-2", "controller-3"]
@@ -193,7 +205,6 @@ def test_the_catalog_s_fault_is_survived(cloud: Isolated, name: str, node: str) 
     assert bool(result["hands"]) == (name == "host-off")
 
 
-@pytest.mark.long("hosts-life")
 def test_a_partition_is_made_on_every_host_and_undone(lab: Rack, cloud: Isolated) -> None:
     def filtering() -> list[str]:
         return [host.name for host in lab.hosts if "halab" in host.sh("ebtables-nft -L")]
@@ -206,14 +217,12 @@ def test_a_partition_is_made_on_every_host_and_undone(lab: Rack, cloud: Isolated
     assert filtering() == []
 
 
-@pytest.mark.long("hosts-life")
 def test_a_node_on_another_host_is_replaced(cloud: Isolated) -> None:
     assert wait_for(lambda: status(cloud)["health"] in ("healthy", "degraded"), 600, interval=5)
     cloud.run("replace", "controller-2", "--yes")
     assert cloud.ssh("controller-2", "ls /root") == ""
 
 
-@pytest.mark.long("hosts-life")
 def test_stop_has_no_host_powered_off_and_up_continues_with_the_data(lab: Rack, cloud: Isolated) -> None:
     cloud.ssh("controller-3", "mysql -e 'CREATE DATABASE kept'")
     cloud.run("stop")
@@ -224,7 +233,6 @@ def test_stop_has_no_host_powered_off_and_up_continues_with_the_data(lab: Rack, 
     assert "kept" in cloud.ssh("controller-2", "mysql -e 'SHOW DATABASES'")
 
 
-@pytest.mark.long("hosts-faults", "hosts-life")
 def test_down_with_a_host_absent_and_again_after_its_return_leaves_nothing(lab: Rack, cloud: Isolated) -> None:
     lab.hosts[1].kill()
     assert "when lab-2 can be reached" in cloud.run("down", code=1)
@@ -234,19 +242,14 @@ def test_down_with_a_host_absent_and_again_after_its_return_leaves_nothing(lab: 
     assert lab.remnants() == {}
 
 
-@pytest.mark.long("hosts-life")
-def test_plain_pulumi_builds_and_destroys_it(lab: Rack) -> None:
-    cloud = lab.project("plain", STACK, hosts=lab.described(2048))
-    cloud = replace(cloud, settings=home.settings(cloud.folder))
-    pulumi = cloud.pulumi
-    pulumi("stack init plain")
-    pulumi("config set overcommit true")
-    assert changes(pulumi("up --yes --parallel 64")) == {"created"}
-    assert changes(pulumi("up --yes")) == set()
-    # This verifies the cloud and fences each node.
-    assert json.loads(cloud.run("up", "--overcommit", "--json"))["times"] is None
-    assert (bool(cloud.workspace.record().verified), len(cloud.workspace.record().fenced)) == (True, 3)
-    pulumi("destroy --yes")
+def test_plain_pulumi_destroys_the_vms_on_every_host(lab: Rack) -> None:
+    """These VMs have no services."""
+    cloud = with_pulumi_stack(lab.project("plain", STACK, hosts=lab.described(2048)))
+    (program := cloud.folder / "p/__main__.py").unlink()
+    program.write_text(program_text(ROOT, steps=()))
+    cloud.pulumi("up --yes --skip-preview --parallel 64 --config verify=false")
+    assert [len(host.sh("virsh -q -c qemu:///system list --name").split()) for host in lab.hosts] == [1, 1, 1]
+    cloud.pulumi("destroy --yes")
     assert [line for lines in lab.remnants().values() for line in lines if not line.startswith("/var/log/")] == []
     cloud.down()
     assert lab.remnants() == {}

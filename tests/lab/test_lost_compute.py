@@ -144,3 +144,5 @@ def test_the_catalog_s_fault_is_survived(cloud: Cloud, name: str) -> None:
     assert ("NFS" in result["limitation"]) is (name == "storage-cut")
     if result["fenced"] and name != "migration-target-off":
         assert result["probes"]["instance"]["outage"] > 0
+    if name == "gateway-off":
+        assert result["probes"]["peer"]["lost"] == 0

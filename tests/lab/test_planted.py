@@ -1,131 +1,23 @@
-"""`fault explore` finds misconfigurations of which it knows nothing. docs/guides/explore.md has their sources.
-
-A case counts if its cloud comes up, its written test fails three of five replays, and the unchanged stack passes five.
-"""
+"""`fault explore` finds a misconfiguration of which it knows nothing. The benchmarks `planted-*` have more."""
 
 from __future__ import annotations
 
-import json
-import re
-import shlex
-from pathlib import Path
-from typing import Any
+from dataclasses import replace
 
 import pytest
-import yaml
 
-from halab import children
-from tests.lab.cli import Cli
-from tests.lab.cloud import described, shipped
-from tests.lab.support.own_changes import change
+from tests.lab.cloud import described
+from tests.lab.support.planted import FLUSH, HOUR, first_finding, replayed, stack_with
 
-HOUR = 3600
-pytestmark = pytest.mark.timeout(2 * HOUR)
-FLUSH = "galera.mariadbd.innodb_flush_log_at_trx_commit"
-PROVIDER = "galera.mariadbd.wsrep_provider_options"
-PLANTED = {
-    "unflushed-log": (FLUSH, 0),
-    "ignored-quorum": (PROVIDER, "pc.ignore_quorum=true"),
-    "wan-timeouts": (PROVIDER, "evs.suspect_timeout=PT30S;evs.inactive_timeout=PT1M;evs.install_timeout=PT1M"),
-    "lasting-sessions": ("haproxy.listen galera.default-server", False),
-    "ignored-partition": ("rabbitmq.cluster_partition_handling", "ignore"),
-    "long-cache": ("keystone.cache.expiration_time", 600),
-}
-HARMLESS = """
-galera:
-  mariadbd: {max_connections: 800, max_allowed_packet: 32M, wait_timeout: 7200, thread_cache_size: 16,
-    table_open_cache: 1000, wsrep_retry_autocommit: 3}
-rabbitmq: {channel_max: 1024, collect_statistics_interval: 10000, consumer_timeout: 3600000}
-haproxy:
-  defaults: {timeout http-keep-alive: 10s}
-  listen glance: {timeout server: 1h}
-memcached: {conn-limit: 2048}
-keystone:
-  DEFAULT: {list_limit: 1000}
-  token: {expiration: 7200}
-  database: {max_overflow: 20, pool_timeout: 40}
-glance:
-  DEFAULT: {image_member_quota: 256, api_limit_max: 2000}
-placement:
-  placement: {randomize_allocation_candidates: true}
-pacemaker: {pe-input-series-max: 1000}
-"""
-#: Of the five passes on the unchanged stack, the search's own control has two.
-REPLAYS, FURTHER_PASSES = 5, 3
-CONFTEST = """
-import pytest
-
-def pytest_itemcollected(item):
-    item.add_marker(pytest.mark.halab(overcommit=True, fence_proof=False, {}), append=False)
-"""
+pytestmark = [pytest.mark.long("explore"), pytest.mark.timeout(HOUR)]
 
 
-def stack_with(key: str, value: object, others: str = "{}") -> str:
-    settings = branch = yaml.safe_load(others)
-    *sections, option = key.split(".")
-    for section in sections:
-        branch = branch.setdefault(section, {})
-    branch[option] = value
-    tree = yaml.safe_load(shipped("collapsed"))
-    tree["config"]["halab:stack"]["settings"] = settings
-    return yaml.safe_dump(tree)
-
-
-def first_finding(lab: Cli, span: str) -> dict[str, Any]:
-    """Goes on with an earlier search."""
-    arguments = ("fault", "explore", "--for", span, "--first", "--output", str(lab.folder / "findings"), "--json")
-    said = Cli(lab.stack, lab.folder, timeout=2 * HOUR).run(*arguments, code=1)
-    document, end = json.JSONDecoder().raw_decode(said)
-    print(said[end:], Path(document["report"]).read_text())
-    return dict(document["findings"][0])
-
-
-def replayed(lab: Cli, finding: dict[str, Any], times: int, options: str = "") -> tuple[int, int]:
-    """How often the test failed by one of its checks, and how often it passed."""
-    test = Path(finding["test"])
-    (test.parent / "conftest.py").write_text(CONFTEST.format(options))
-    command = [*shlex.split(finding["replay"]), "--keep-duplicates", "-rA", "--tb=line"]
-    done = children.ask([*command, *[str(test)] * (times - 1)], env=lab.environment, cwd=test.parent, timeout=HOUR)
-    outcomes = re.findall(r"^(?:FAILED|PASSED|ERROR) .*|^.*AssertionError: .*|^fail: .*", done.stdout, re.MULTILINE)
-    print(*(line[:300] for line in outcomes), done.stdout[-300:], done.stderr, sep="\n")
-    failed = len(re.findall(r"^FAILED .* - Assert", done.stdout, re.MULTILINE))
-    return failed, len(re.findall(r"^PASSED ", done.stdout, re.MULTILINE))
-
-
-@pytest.mark.parametrize(
-    "case",
-    [
-        pytest.param("unflushed-log", marks=pytest.mark.long("planted-galera")),
-        pytest.param("ignored-quorum", marks=pytest.mark.long("planted-galera")),
-        pytest.param("wan-timeouts", marks=pytest.mark.long("planted-writer")),
-        pytest.param("lasting-sessions", marks=pytest.mark.long("planted-writer")),
-        pytest.param("ignored-partition", marks=pytest.mark.long("planted-others")),
-        pytest.param("long-cache", marks=pytest.mark.long("planted-others")),
-    ],
-)
-def test_a_planted_case_is_found_and_its_written_test_fails_only_with_it(case: str) -> None:
-    key, value = PLANTED[case]
-    with described("planted", stack_with(key, value)) as lab:
-        lab = Cli(lab.stack, lab.folder, {"COLUMNS": "400"})
+def test_a_planted_setting_is_named_and_the_written_test_fails_with_it() -> None:
+    with described("planted", stack_with(FLUSH, 0)) as made:
+        lab = replace(made, settings={"COLUMNS": "400"})
         lab.run("up", "--no-fence-proof", "--overcommit")
-        finding = first_finding(lab, "20m")
-        if not finding["finished"]:
-            finding = first_finding(lab, "30m")
-        assert finding["settings"] == {f"settings.{key}": value}
+        finding = first_finding(lab, "40m")
+        assert (finding["settings"], finding["failed_controls"]) == ({f"settings.{FLUSH}": 0}, 0)
         lab.run("down")
-
-        print(Path(finding["test"]).read_text())
-        failed, _ = replayed(lab, finding, REPLAYS)
-        change(lab, "settings: null")
-        _, passed = replayed(lab, finding, FURTHER_PASSES, "restore=False, golden=False")
-        print(f"[lab] {case}: failed {failed} of {REPLAYS}; unchanged passed {passed} of {FURTHER_PASSES}")
-        assert failed >= 3
-        assert (passed, finding["failed_controls"]) == (FURTHER_PASSES, 0)
-
-
-@pytest.mark.long("planted-hidden")
-def test_a_case_that_is_hidden_among_twenty_harmless_settings_is_named() -> None:
-    with described("hidden", stack_with(FLUSH, 0, HARMLESS)) as lab:
-        lab.run("up", "--no-fence-proof", "--overcommit")
-        assert len(lab.workspace.topology.stack.settings) == 21
-        assert first_finding(lab, "90m")["settings"] == {f"settings.{FLUSH}": 0}
+        failed, _ = replayed(lab, finding, 1)
+        assert failed == 1

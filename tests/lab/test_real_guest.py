@@ -28,7 +28,7 @@ from halab.image import cache_root, spec
 from halab.project import ROOT
 from tests.engine.cli import build
 from tests.lab.cli import LIMIT, Cli
-from tests.lab.cloud import described, sh
+from tests.lab.cloud import attach, described, sh
 from tests.lab.instances import ONE_CONTROLLER
 from tests.lab.support.own_changes import change
 from tests.lab.support.plain_pulumi import UP, pulumi, with_pulumi
@@ -85,7 +85,7 @@ def lab() -> Iterator[Cli]:
 
 @pytest.fixture(scope="module")
 def attached(lab: Cli) -> Iterator[Cloud]:
-    with Cloud.attach(lab.stack, project=lab.folder / "p", state=lab.folder / "s") as cloud:
+    with attach(lab) as cloud:
         yield cloud
 
 

@@ -10,10 +10,11 @@ import pytest
 from halab.snapshot.passphrase import VARIABLE
 from tests.lab import tempest
 from tests.lab.cli import LIMIT, Cli
-from tests.lab.cloud import described, shipped
+from tests.lab.cloud import attach, described, shipped
 from tests.lab.support.colleague import PASSPHRASE, new_installation
 from tests.lab.support.own_changes import UP, change
 from tests.lab.support.releases import assert_only, keystone_source
+from tests.lab.support.resets import assert_resets_to_both_baselines
 
 pytestmark = [pytest.mark.long("releases"), pytest.mark.timeout(3 * LIMIT)]
 NEWER = ["2026.1", "2026.2"]
@@ -21,10 +22,12 @@ CONTROLLERS = ["controller-1", "controller-2", "controller-3"]
 
 
 class TestCollapsed:
-    @pytest.fixture(scope="class", params=NEWER)
+    """What halab does in the same way for every release from wheels."""
+
+    @pytest.fixture(scope="class")
     @staticmethod
-    def lab(request: pytest.FixtureRequest) -> Iterator[Cli]:
-        with described("collapsed", f"{shipped('collapsed')}    release: {request.param}\n") as made:
+    def lab() -> Iterator[Cli]:
+        with described("collapsed", f"{shipped('collapsed')}    release: {NEWER[-1]}\n") as made:
             made.run(*UP)
             yield made
 
@@ -34,9 +37,6 @@ class TestCollapsed:
         assert running == {service: {release: CONTROLLERS} for service in ("keystone", "glance", "placement")}
         assert_only(lab, release)
         lab.run("status", "--drift")
-
-    def test_tempests_smoke_tests_pass(self, lab: Cli) -> None:
-        assert "success" in tempest.passes(lab, "smoke").values()
 
     def test_a_fault_and_a_snapshot_name_the_release(self, lab: Cli) -> None:
         build = lab.workspace.topology.stack.build.name
@@ -79,8 +79,14 @@ class TestCollapsed:
 
 
 @pytest.mark.parametrize("release", NEWER)
-def test_a_cloud_with_instances_is_verified_and_passes_tempests_smoke_tests(release: str) -> None:
+def test_a_cloud_with_instances_is_verified_and_passes_tempests_smoke_tests_and_the_newest_is_reset(
+    release: str,
+) -> None:
     with described("instances", f"{shipped('instances')}    release: {release}\n") as lab:
         lab.run(*UP)
         assert_only(lab, release)
         tempest.smoke_passes_with_logins(lab)
+        lab.run("status", "--drift")
+        if release == NEWER[-1]:
+            with attach(lab) as cloud:
+                assert_resets_to_both_baselines(cloud)

@@ -1,12 +1,11 @@
-"""`halab reset` after tenants who use every service at random, to the baselines "default" and "fixtures"."""
+"""`halab reset` on `compact`: after harm, killed, refused, by a restore, and beside other clouds."""
 
 from __future__ import annotations
 
 import shutil
 import signal
 import subprocess
-from collections.abc import Iterable, Iterator
-from contextlib import contextmanager
+from collections.abc import Iterator
 
 import pytest
 
@@ -16,83 +15,19 @@ from halab.components.services import virtualization
 from halab.host.waiting import wait_for
 from halab.project import ROOT
 from tests.lab.cli import LIMIT, Cli, cli
-from tests.lab.cloud import described, sh, shipped, undone
-from tests.lab.support.own_changes import change
-from tests.lab.tenants_data import Tenants, differences, observe
+from tests.lab.cloud import attach, described, sh, shipped, undone
+from tests.lab.tenants_data import Tenants, observe
 
-pytestmark = pytest.mark.timeout(4 * LIMIT)
-UP = ("up", "--no-fence-proof", "--overcommit")
+pytestmark = [pytest.mark.long("compact"), pytest.mark.timeout(LIMIT)]
 NO_KVM = "this host has no KVM that works"
-
-
-@contextmanager
-def built(stack: str, changes: str = "{}", *options: str) -> Iterator[Cloud]:
-    with described(stack, shipped(stack)) as lab:
-        change(lab, changes)
-        lab.run(*UP, *options)
-        with Cloud.attach(stack, project=lab.folder / "p", state=lab.folder / "s") as cloud:
-            yield cloud
-
-
-def play(cloud: Cloud, baseline: str, seeds: Iterable[int]) -> None:
-    """The servers of "fixtures" boot at each reset, which changes their times and revisions."""
-    has_booted = baseline == "fixtures"
-    cloud.reset()
-    if has_booted:
-        Tenants(cloud, 0, "fixture").work()
-        cloud.mark(baseline)
-        cloud.reset(baseline)
-    expected = observe(cloud, has_booted=has_booted)
-    failed = []
-    for seed in seeds:
-        Tenants(cloud, seed).work()
-        assert observe(cloud, has_booted=has_booted) != expected
-        done = cloud.reset(baseline)
-        print(f"[lab] round {seed}: {done.seconds:.1f} s; restarted: {done.restarted}; {done.parts}")
-        left = differences(expected, observe(cloud, has_booted=has_booted))
-        if done.restored or left:
-            print(f"[lab] round {seed} has failed: {done.why}", *left, sep="\n")
-            failed.append(seed)
-    assert failed == []
-
-
-@pytest.fixture(scope="module")
-def instances() -> Iterator[Cloud]:
-    with built("instances") as cloud:
-        yield cloud
-
-
-@pytest.mark.long("reset")
-@pytest.mark.parametrize(("baseline", "seeds"), [("default", range(1, 15)), ("fixtures", range(15, 21))])
-def test_after_each_round_the_cloud_equals_its_baseline(instances: Cloud, baseline: str, seeds: range) -> None:
-    play(instances, baseline, seeds)
-
-
-@pytest.mark.long("reset")
-def test_after_all_rounds_the_cloud_is_verified(instances: Cloud) -> None:
-    Tenants(instances, 21).work(finish=True)
-    print(f"[lab] without work under way: {cli(instances).reset()}")
-    cli(instances).openstack("project create later")
-    cli(instances).openstack("server create later --image tiny --flavor tiny --network private --wait")
-    print(f"[lab] after a project and a server: {cli(instances).reset()}")
-    cli(instances).run("verify")
-    print(f"[lab] a restore: {instances.restore(overcommit=True).seconds:.0f} s")
-
-
-@pytest.mark.long("reset-others")
-@pytest.mark.parametrize(("stack", "changes"), [("ceph", "{}"), ("trial-full", "{}"), ("trial", "release: '2026.2'")])
-def test_other_clouds_equal_their_baselines_too(stack: str, changes: str) -> None:
-    with built(stack, changes, "--no-golden", "--no-verify") as cloud:
-        play(cloud, "default", (1, 2))
-        play(cloud, "fixtures", (3,))
-        cloud.reset()
-        cli(cloud).run("verify")
 
 
 @pytest.fixture(scope="module")
 def compact() -> Iterator[Cloud]:
-    with built("compact") as cloud:
-        yield cloud
+    with described("compact", shipped("compact")) as lab:
+        lab.run("up", "--no-fence-proof", "--overcommit")
+        with attach(lab) as cloud:
+            yield cloud
 
 
 @pytest.fixture
@@ -104,7 +39,6 @@ def projects(cloud: Cloud) -> set[str]:
     return {project.name for project in cloud.openstack().identity.projects()}
 
 
-@pytest.mark.long("compact")
 def test_an_admin_s_harm_through_the_apis_is_put_back(compact: Cloud) -> None:
     api = compact.openstack()
     (service,) = api.compute.services(binary="nova-compute")
@@ -115,7 +49,6 @@ def test_an_admin_s_harm_through_the_apis_is_put_back(compact: Cloud) -> None:
     assert compact.status().healthy
 
 
-@pytest.mark.long("compact")
 def test_a_compute_that_was_built_for_kvm_emulates_on_a_host_without(compact: Cloud, lab: Cli) -> None:
     """As when a snapshot is restored on another host."""
     config, restart = virtualization.CONFIG, "systemctl restart nova-compute"
@@ -129,7 +62,6 @@ def test_a_compute_that_was_built_for_kvm_emulates_on_a_host_without(compact: Cl
     compact.reset()
 
 
-@pytest.mark.long("compact")
 def test_the_same_command_finishes_a_reset_that_was_killed(compact: Cloud, lab: Cli) -> None:
     compact.reset()
     expected = observe(compact)
@@ -143,7 +75,6 @@ def test_the_same_command_finishes_a_reset_that_was_killed(compact: Cloud, lab: 
     assert observe(compact) == expected
 
 
-@pytest.mark.long("compact")
 def test_without_a_snapshot_a_cloud_that_cannot_be_reset_stays_as_it_is(
     compact: Cloud, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -169,7 +100,6 @@ def test_without_a_snapshot_a_cloud_that_cannot_be_reset_stays_as_it_is(
     assert len(sh(compact, "storage-1", "ls /srv/halab/baselines").split()) == 1
 
 
-@pytest.mark.long("compact")
 @pytest.mark.parametrize("baseline", ["saved", "default"])
 def test_a_cloud_that_cannot_be_reset_is_restored_from_a_snapshot_with_that_baseline(
     compact: Cloud, lab: Cli, baseline: str
@@ -188,7 +118,6 @@ def test_a_cloud_that_cannot_be_reset_is_restored_from_a_snapshot_with_that_base
     assert compact.status().healthy
 
 
-@pytest.mark.long("compact")
 def test_three_compact_clouds_run_side_by_side_and_a_reset_of_one_leaves_the_others(compact: Cloud, lab: Cli) -> None:
     """They share a state folder, so admission counts each against the others."""
     stacks, others = lab.folder / "p/stacks", [Cli(name, lab.folder) for name in ("second", "third")]

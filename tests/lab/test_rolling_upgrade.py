@@ -77,8 +77,7 @@ def test_it_goes_through_both_releases_under_probes_and_back_by_one(lab: Cli) ->
     assert lab.json(*UP)["changed"] is False
 
 
-@pytest.mark.parametrize("run", [1, 2, 3])
-def test_it_ends_unattended_when_the_vips_owner_dies_while_keystones_are_mixed(lab: Cli, run: int) -> None:
+def test_it_ends_unattended_when_the_vips_owner_dies_while_keystones_are_mixed(lab: Cli) -> None:
     result = rehearsal(lab, "2026.1", "--fault", "vip-owner-off", "--at", "keystone.mixed", "--no-snapshot")
     assert (result["verdict"], len(result["fenced"])) == ("pass", 1)
     assert next(phase["name"] for phase in result["phases"] if phase["under_fault"]) == "keystone"

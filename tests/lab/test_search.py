@@ -17,7 +17,7 @@ from tests.lab.cloud import own_cloud, shipped
 
 UNFLUSHED = "    settings: {galera: {mariadbd: {innodb_flush_log_at_trx_commit: 0}}}\n"
 pytestmark = [
-    pytest.mark.long("planted-hidden"),
+    pytest.mark.long("explore"),
     pytest.mark.timeout(3600),
     own_cloud("keepalived", shipped("keepalived") + UNFLUSHED, fence_proof=False),
 ]

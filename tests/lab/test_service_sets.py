@@ -1,4 +1,4 @@
-"""`halab new --services instances` on every architecture."""
+"""`halab new --services instances` on the other architectures. The example `instances` is `collapsed` with them."""
 
 import pytest
 
@@ -10,7 +10,7 @@ pytestmark = [pytest.mark.long("architectures"), pytest.mark.timeout(2 * LIMIT)]
 BOOTS = "nova: an instance boots and answers through its floating IP"
 
 
-@pytest.mark.parametrize("variant", Variant)
+@pytest.mark.parametrize("variant", [variant for variant in Variant if variant is not Variant.COLLAPSED])
 def test_an_instance_answers_on_the_architecture(variant: Variant) -> None:
     with described("mine", shipped("collapsed")) as lab:
         stacks = lab.folder / "p/stacks"

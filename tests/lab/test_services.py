@@ -13,8 +13,9 @@ from halab import children
 from halab.components.variant.own import SECTIONED
 from halab.host.waiting import wait_for
 from tests.lab.cli import LIMIT, Cli
-from tests.lab.cloud import described, shipped
+from tests.lab.cloud import attach, described, shipped
 from tests.lab.support.own_changes import UP, change
+from tests.lab.support.resets import assert_resets_to_both_baselines
 
 pytestmark = [pytest.mark.long("services"), pytest.mark.timeout(2 * LIMIT)]
 
@@ -28,6 +29,11 @@ def lab() -> Iterator[Cli]:
 
 def demo(lab: Cli, line: str) -> str:
     return lab.run("env", "--demo", "--", "openstack", *line.split()).strip()
+
+
+def test_after_tenants_have_used_every_service_a_reset_makes_the_cloud_equal_its_baseline(lab: Cli) -> None:
+    with attach(lab) as cloud:
+        assert_resets_to_both_baselines(cloud)
 
 
 def test_every_openstack_service_restarts_with_a_setting(lab: Cli) -> None:

@@ -10,6 +10,7 @@ from halab.backend.deployed import DOMAIN
 from halab.host import pins
 from halab.image import spec
 from tests.engine.cli import build
+from tests.stock.cloud import assert_outlives_a_reboot_of_the_host, verified_up
 from tests.stock.host import StockHost, booted, cached
 from tests.stock.user import User, pulumi_cli
 
@@ -42,6 +43,11 @@ def test_the_readme_s_commands_give_a_verified_cloud_on_kvm(host: StockHost) -> 
     assert "nodes: VMs on KVM" in output
     assert "collapsed is verified" in output
     assert [domain["type"] for domain in root.resources(DOMAIN)] == ["kvm", "kvm"]
+
+
+def test_one_of_its_vms_fences_the_other_and_it_outlives_a_reboot_of_the_host(host: StockHost) -> None:
+    verified_up(User(host), "kvm", "--no-golden")
+    assert_outlives_a_reboot_of_the_host(User(host))
 
 
 def test_after_a_snapshot_pulumi_destroy_leaves_nothing(host: StockHost) -> None:

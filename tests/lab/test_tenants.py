@@ -12,23 +12,18 @@ from halab.fault.catalog import core
 from halab.fault.injection import Together
 from halab.host.waiting import wait_for
 from tests.lab.cli import LIMIT, cli
-from tests.lab.cloud import own_cloud, sh, undone
-from tests.lab.instances import assert_outlives
+from tests.lab.cloud import sh, undone
+from tests.lab.instances import INSTANCES, assert_outlives
 from tests.lab.tenant import Ending, Tenant, tenant
 
-pytestmark = [
-    pytest.mark.long("tenants"),
-    pytest.mark.timeout(2 * LIMIT),
-    own_cloud("instances", fence_proof=False, golden=False),
-]
+pytestmark = [pytest.mark.long("tenants"), pytest.mark.timeout(2 * LIMIT), INSTANCES]
 #: Seconds before the loss at which requests are made, and after it.
 UNDER_WAY = (("server", 8), ("server", 2), ("volume", 1.5), ("volume", 0.5))
 LATER = (("server", 10), ("volume", 20), ("server", 30), ("server", 40), ("volume", 50), ("server", 60))
 LEAD = max(seconds for _, seconds in UNDER_WAY)
 
 
-@pytest.mark.parametrize("run", [1, 2])
-def test_no_compute_is_fenced_after_a_blip_or_a_reset_of_all_controllers(cloud: Cloud, run: int) -> None:
+def test_no_compute_is_fenced_after_a_blip_or_a_reset_of_all_controllers(cloud: Cloud) -> None:
     controllers = [cloud.node(name) for name in core(cloud.topology)]
     synced = (faults.Script(node, "sync --file-system /") for node in controllers)
     reset = Together([*synced, faults.PowerOff(controllers)], "all controllers reset")

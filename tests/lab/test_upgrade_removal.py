@@ -8,15 +8,14 @@ from dataclasses import replace
 
 import pytest
 
-from halab import Cloud
 from tests.lab.cli import LIMIT, Cli
-from tests.lab.cloud import described
+from tests.lab.cloud import attach, described
 from tests.lab.day_two import hosts, servers_on, services_that_list, undisturbed
 from tests.lab.instances import ONE_CONTROLLER
 from tests.lab.support.own_changes import UP, change
 from tests.lab.support.releases import assert_only
 
-pytestmark = [pytest.mark.long("upgrade-removal"), pytest.mark.timeout(3 * LIMIT)]
+pytestmark = [pytest.mark.long("upgrade-instances"), pytest.mark.timeout(3 * LIMIT)]
 #: What releases up to 1c9eb354 left of a removed compute in nova.
 LEAVE_THE_ROW = "UPDATE nova.services SET deleted = 0, deleted_at = NULL WHERE host = 'compute-2'"
 
@@ -29,12 +28,8 @@ def lab() -> Iterator[Cli]:
         yield made
 
 
-def attached(lab: Cli) -> Cloud:
-    return Cloud.attach(lab.stack, project=lab.folder / "p", state=lab.folder / "s")
-
-
 def test_the_upgrade_to_2026_1_passes_after_a_removal(lab: Cli) -> None:
-    with attached(lab) as cloud, servers_on(cloud, ["compute-2"]) as servers:
+    with attach(lab) as cloud, servers_on(cloud, ["compute-2"]) as servers:
         change(lab, "roles: {compute: {count: 1}}")
         lab.run(*UP, "--no-verify")
         assert (hosts(cloud, servers), services_that_list(cloud, "compute-2")) == (["compute-1"], set())
@@ -45,7 +40,7 @@ def test_the_upgrade_to_2026_1_passes_after_a_removal(lab: Cli) -> None:
 
 
 def test_a_row_that_an_earlier_release_has_left_is_refused_until_a_repair(lab: Cli) -> None:
-    with attached(lab) as cloud:
+    with attach(lab) as cloud:
         cloud.sql(LEAVE_THE_ROW)
     report = json.JSONDecoder().raw_decode(lab.run("status", "--json", code=1))[0]
     assert report["troubles"] == ["compute-2 is no node of the stack, but is still known to nova"]

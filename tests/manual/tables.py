@@ -8,7 +8,7 @@ from pathlib import Path
 from halab.components.variant import Service, reference
 from halab.fault.catalog import FAULTS, half_dead
 from halab.fault.catalog.entry import Entry
-from halab.selftest.parts import PARTS
+from halab.selftest.parts import BENCHMARKS, PARTS, Part
 from tests.manual.markdown import DOCS, table
 
 _IMPOSSIBLE = {
@@ -20,11 +20,15 @@ _IMPOSSIBLE = {
 def pages() -> dict[Path, str]:
     """Each page that has a generated table, as it should be."""
     fault_rows = [(f"`{fault.name}`", _fault(fault)) for fault in FAULTS if fault not in half_dead.FAULTS]
-    part_rows = [(f"`{part.name}`", part.runs, str(part.minutes), _yes(part.quiet)) for part in PARTS]
+    part_rows = [(f"`{part.name}`", part.runs, _minutes(part), _yes(part.quiet)) for part in PARTS]
+    benchmark_rows = [(f"`{benchmark.name}`", benchmark.runs, _minutes(benchmark)) for benchmark in BENCHMARKS]
     member_head = ("member", *(kind.name for kind in half_dead.KINDS))
     service_head = ("service", "idle MiB", "VIP", "Pacemaker", "needs", "does not work")
     tables_by_page = {
-        DOCS / "internals/tests.md": {"parts": table(("part", "runs", "estimated minutes", "quiet"), part_rows)},
+        DOCS / "internals/tests.md": {
+            "parts": table(("part", "runs", "minutes", "quiet"), part_rows),
+            "benchmarks": table(("benchmark", "measures", "minutes"), benchmark_rows),
+        },
         DOCS / "reference/services.md": {"services": table(service_head, map(_service, Service))},
         DOCS / "guides/faults.md": {
             "faults": table(("fault", "what happens"), fault_rows),
@@ -46,6 +50,10 @@ def _with_tables(text: str, tables: dict[str, str]) -> str:
 
 def _yes(condition: bool, word: str = "yes") -> str:
     return word if condition else ""
+
+
+def _minutes(part: Part) -> str:
+    return str(part.minutes) if part.is_measured else f"{part.minutes}, estimated"
 
 
 def _member(member: half_dead.Member) -> tuple[str, ...]:

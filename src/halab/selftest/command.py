@@ -10,10 +10,10 @@ from functools import partial
 
 from halab.errors import DONE, FAILED, RefusedError
 from halab.host.equipment import own_tools
-from halab.project import INSTALLED
 from halab.screen.text import duration
-from halab.selftest import CHOICE, durations, levels, parts, variants, workbench
+from halab.selftest import CHOICE, durations, levels, parts, passes, variants, workbench
 from halab.selftest.levels import TIERS, Level
+from halab.selftest.passes import Pass
 from halab.selftest.tiers import VARIANTS, Tier, run_tiers
 from halab.stack.workspace import Workspace
 
@@ -28,31 +28,19 @@ class Asked:
     all_variants: bool = False
     install: bool = True
     parts: tuple[str, ...] = ()
+    resume: bool = False
 
 
 def run(workspace: Workspace, asked: Asked) -> int:
-    if INSTALLED:
-        raise RefusedError("test: the package has no tests; run ./halab test in a checkout")
-    level = _level(asked)
-    chosen = [tier for tier in level.tiers if not asked.tiers or tier in asked.tiers]
-    if asked.all_variants:
-        chosen = [VARIANTS]
-        os.environ[CHOICE] = "all"
-    if asked.match:
-        chosen = [tier for tier in chosen if tier != "lint"]
+    _refuse_contradictions(asked)
     variants(os.environ.get(CHOICE, ""))  # refuses an unknown name before anything runs
-    _announce(level, asked)
-    entering = _prepare(workspace, level, asked) if chosen != ["lint"] else []
-    began = time.monotonic()
-    with durations.recording(workspace.state / "log", level.name, asked.match) as journal:
-        done = run_tiers(workspace.project, chosen, level, journal, asked.match, entering)
-    lines, ok = report(done, time.monotonic() - began, strict=level.complete)
-    print("\n".join(["", *lines]))
+    if stages := _stages(asked):
+        return DONE if _run_in_turn(workspace, stages, asked) else FAILED
+    _, ok = _run_level(workspace, _level(asked), asked)
     return DONE if ok else FAILED
 
 
-def _level(asked: Asked) -> Level:
-    """Raises RefusedError for options that contradict each other."""
+def _refuse_contradictions(asked: Asked) -> None:
     for name in asked.tiers:
         if name not in TIERS:
             raise RefusedError(f"--tier {name}: there are {', '.join(TIERS)}")
@@ -60,15 +48,82 @@ def _level(asked: Asked) -> Level:
         raise RefusedError(f"{' and '.join(level.name.split()[-1] for level in asked.levels)}: take one level")
     if asked.all_variants and (asked.levels or asked.tiers):
         raise RefusedError("--all-variants: is a run of its own, without --fast, --all, --long and --tier")
+    if asked.parts and (asked.levels not in ((), (levels.LONG,)) or asked.tiers or asked.all_variants):
+        raise RefusedError("--part: selects from --long, without --fast, --all, --all-variants and --tier")
+    if asked.resume and (asked.match or not _stages(asked)):
+        raise RefusedError("--resume: goes on with --long or --part, without --tier and --match")
+
+
+def _stages(asked: Asked) -> dict[str, Level]:
+    """What runs in turn, by name. That is nothing for a single level. Raises RefusedError for an unknown part."""
     if asked.parts:
-        if asked.levels not in ((), (levels.LONG,)) or asked.tiers or asked.all_variants:
-            raise RefusedError("--part: selects from --long, without --fast, --all, --all-variants and --tier")
-        return levels.of_parts(parts.named(asked.parts))
+        return {part.name: levels.of_part(part) for part in parts.named(asked.parts)}
+    if asked.levels == (levels.LONG,) and not asked.tiers and not asked.match:
+        return {"--all": levels.ALL} | {part.name: levels.of_part(part) for part in parts.PARTS}
+    return {}
+
+
+def _level(asked: Asked) -> Level:
     if asked.levels:
         return asked.levels[0]
     if asked.tiers or asked.all_variants:
         return replace(levels.ALL, runs="a part of what CI runs", complete=False)
     return levels.DEFAULT
+
+
+def _run_level(workspace: Workspace, level: Level, asked: Asked) -> tuple[list[Tier], bool]:
+    """Returns the results, and whether the level has passed."""
+    chosen = [tier for tier in level.tiers if not asked.tiers or tier in asked.tiers]
+    if asked.all_variants:
+        chosen = [VARIANTS]
+        os.environ[CHOICE] = "all"
+    if asked.match:
+        chosen = [tier for tier in chosen if tier != "lint"]
+    _announce(level, asked)
+    entering = _prepare(workspace, level, asked) if chosen != ["lint"] else []
+    began = time.monotonic()
+    with durations.recording(workspace.state / "log", level.name, asked.match) as journal:
+        done = run_tiers(workspace.project, chosen, level, journal, asked.match, entering)
+    lines, ok = report(done, time.monotonic() - began, strict=level.complete)
+    print("\n".join(["", *lines]), flush=True)
+    return done, ok
+
+
+def _run_in_turn(workspace: Workspace, stages: dict[str, Level], asked: Asked) -> bool:
+    """Returns whether all have passed. A stage that fails does not keep the next from running."""
+    record = passes.file_of(workspace.project, workspace.state / "log")
+    earlier = passes.read(record) if asked.resume else {}
+    is_whole = not asked.match and not os.environ.get(CHOICE)
+    if is_whole:
+        passes.forget(record, [name for name in stages if name not in earlier])
+    if not asked.parts:
+        _announce(levels.LONG, asked)
+    began = time.monotonic()
+    results: list[Tier] = []
+    for name, level in stages.items():
+        if name in earlier:
+            print(f"{level.name}: left out, since it has passed at {earlier[name].commit or 'an unknown commit'}")
+            results.append(Tier(name, earlier[name].tests, 0, 0, earlier[name].seconds))
+            continue
+        commit = passes.commit_of(workspace.project)
+        done, ok = _run_level(workspace, level, asked)
+        results.append(total := _total(name, done))
+        if ok and is_whole:
+            passes.add(record, name, Pass(total.passed, round(total.seconds, 1), commit))
+    lines, ok = report(results, time.monotonic() - began, strict=True)
+    if len(stages) > 1 or stages.keys() <= earlier.keys():
+        print("\n".join(["", *lines]))
+    return ok
+
+
+def _total(name: str, done: Sequence[Tier]) -> Tier:
+    return Tier(
+        name,
+        passed=sum(tier.passed for tier in done),
+        failed=sum(tier.failed for tier in done),
+        skipped=sum(tier.skipped for tier in done),
+        seconds=sum(tier.seconds for tier in done),
+    )
 
 
 def report(done: Sequence[Tier], seconds: float, *, strict: bool) -> tuple[list[str], bool]:
@@ -82,8 +137,9 @@ def report(done: Sequence[Tier], seconds: float, *, strict: bool) -> tuple[list[
 
 
 def _counts(done: Sequence[Tier]) -> str:
-    passed, failed, skipped = (sum(getattr(tier, count) for tier in done) for count in ("passed", "failed", "skipped"))
-    return f"{passed} passed, {failed} failed" + (f", {skipped} skipped" if skipped else "")
+    total = _total("", done)
+    skipped = f", {total.skipped} skipped" if total.skipped else ""
+    return f"{total.passed} passed, {total.failed} failed{skipped}"
 
 
 def _announce(level: Level, asked: Asked) -> None:

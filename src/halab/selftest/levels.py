@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
 from halab.selftest.parts import PARTS, Part
@@ -14,8 +13,8 @@ _WORKBENCH = "a Debian root for the tests"
 @dataclass(frozen=True, slots=True)
 class Level:
     """`markers`: pytest's expression for its tests (tests/conftest.py). `minutes`: on two cores, with a full cache and
-    with an empty one. `builds`: for a tier, the module that builds what it needs, with its arguments. `parts`: where
-    there are any, only their tests run.
+    with an empty one. `builds`: for a tier, the module that builds what it needs, with its arguments. `part`: if
+    there is one, only its tests run.
     """
 
     name: str
@@ -26,18 +25,17 @@ class Level:
     builds: tuple[tuple[str, tuple[str, ...]], ...] = ()
     compiles: str = ""
     complete: bool = False
-    parts: tuple[Part, ...] = ()
+    part: Part | None = None
     #: On a host with room for two clouds. One cloud computes while the other waits for a timer.
     lab_workers: int = 2
 
     def announcement(self) -> list[str]:
         """What a run says before it begins."""
         warm, cold = self.minutes
-        about = "an estimated" if self.parts else "about"
         return [
             f"{self.name}: {self.runs}",
             f"  builds, unless the cache has it: {', '.join(filter(None, (_WORKBENCH, self.compiles)))}",
-            f"  takes: {about} {warm} min on two cores, {cold} min with an empty cache",
+            f"  takes: about {warm} min on two cores, {cold} min with an empty cache",
         ]
 
 
@@ -69,7 +67,7 @@ ALL = Level(
 _PART_MINUTES = sum(part.minutes for part in PARTS)
 LONG = Level(
     "test --long",
-    "all that CI runs, whole clouds on the stock host, and other slow tests; a skipped test fails the run",
+    "all that CI runs, and then each part in turn; a skipped test fails the run",
     "",
     (ALL.minutes[0] + _PART_MINUTES, ALL.minutes[1] + _PART_MINUTES),
     builds=_BUILDS,
@@ -78,20 +76,16 @@ LONG = Level(
 )
 
 
-def of_parts(parts: Sequence[Part]) -> Level:
-    """LONG, reduced to these parts and to what they need."""
-    used_tiers = {tier for part in parts for tier in part.tiers}
-    tiers = tuple(tier for tier in TIERS if tier in used_tiers)
-    builds = list(dict.fromkeys(build for part in parts for build in part.builds))
-    test_minutes = sum(part.minutes for part in parts)
-    build_minutes = sum(build.minutes for build in builds) + _IMAGE_MINUTES
+def of_part(part: Part) -> Level:
+    """LONG, reduced to this part or benchmark and to what it needs."""
+    build_minutes = sum(build.minutes for build in part.builds) + _IMAGE_MINUTES
     return replace(
         LONG,
-        name=LONG.name + "".join(f" --part {part.name}" for part in parts),
-        runs="; ".join([*(part.runs for part in parts), "a skipped test fails the run"]),
-        minutes=(test_minutes, test_minutes + build_minutes),
-        tiers=tiers,
-        builds=tuple((tiers[0], (build.module,)) for build in builds),
-        compiles=", ".join([*(build.makes for build in builds), "the images that its tests use"]),
-        parts=tuple(parts),
+        name=f"test --part {part.name}",
+        runs=f"{part.runs}; a skipped test fails the run",
+        minutes=(part.minutes, part.minutes + build_minutes),
+        tiers=part.tiers,
+        builds=tuple((part.tiers[0], (build.module,)) for build in part.builds),
+        compiles=", ".join([*(build.makes for build in part.builds), "the images that its tests use"]),
+        part=part,
     )

@@ -1,14 +1,16 @@
-"""What `./halab test` adds to pytest: the selection of parts, the order of the files, and the journal of results."""
+"""What `./halab test` adds to pytest: parts, the order of the files, the journal, and patience after an interrupt."""
 
 from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
+from typing import Any
 
 import pytest
 
+from halab.debug import ignoring
 from halab.selftest import journal, parts
 
 
@@ -29,9 +31,27 @@ class _Recorder:
         journal.append(self.file, journal.Entry(node_id, seconds, outcome))
 
 
+@dataclass(frozen=True, eq=False)
+class _Workers:
+    """After an interrupt, xdist gives its workers ten seconds. They may need minutes to take their clouds down."""
+
+    started: list[Any] = field(default_factory=list)
+
+    @pytest.hookimpl(optionalhook=True)
+    def pytest_testnodeready(self, node: Any) -> None:
+        self.started.append(node)
+
+    def pytest_keyboard_interrupt(self) -> None:
+        for worker in self.started:
+            worker.shutdown()
+        for worker in self.started:
+            with ignoring(EOFError, worker.channel.RemoteError):
+                worker.channel.waitclose()
+
+
 def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--selftest-journal", type=Path, help="Append each result and duration to this file.")
-    parser.addoption("--selftest-part", action="append", default=[], help="Run only this part of the long tests.")
+    parser.addoption("--selftest-part", help="Run only this part of the long tests, or this benchmark.")
 
 
 def pytest_configure(config: pytest.Config) -> None:
@@ -39,27 +59,28 @@ def pytest_configure(config: pytest.Config) -> None:
     # xdist repeats every report of its workers in the controlling process.
     if file and not hasattr(config, "workerinput"):
         config.pluginmanager.register(_Recorder(file))
+    config.pluginmanager.register(_Workers())
 
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
     """It comes before `-m`, so that every level checks the markers of the long tests."""
-    known = {part.name for part in parts.PARTS}
+    known = {part.name for part in (*parts.PARTS, *parts.BENCHMARKS)}
     for item in items:
         marker = item.get_closest_marker("long")
         if marker and not (marker.args and known.issuperset(marker.args)):
             raise pytest.UsageError(f"{item.nodeid}: long{marker.args}: a part of halab/selftest/parts.py is needed")
-    if chosen := set(config.getoption("selftest_part")):
-        selected = _of_parts(items, chosen)
+    if chosen := config.getoption("selftest_part"):
+        selected = _of_part(items, chosen)
         config.hook.pytest_deselected(items=[item for item in items if item not in selected])
         items[:] = [item for item in items if item in selected]
     items[:] = _in_order(items)
 
 
-def _of_parts(items: Sequence[pytest.Item], chosen: set[str]) -> set[pytest.Item]:
+def _of_part(items: Sequence[pytest.Item], chosen: str) -> set[pytest.Item]:
     """Many files are one story, so a long test runs with its file's shorter tests, unless it is marked `alone`."""
     markers = {item: item.get_closest_marker("long") for item in items}
-    long_tests = {item: marker for item, marker in markers.items() if marker and chosen.intersection(marker.args)}
+    long_tests = {item: marker for item, marker in markers.items() if marker and chosen in marker.args}
     stories = {item.path for item, marker in long_tests.items() if not marker.kwargs.get("alone")}
     shorter_tests = {item for item, marker in markers.items() if marker is None and item.path in stories}
     return shorter_tests | long_tests.keys()

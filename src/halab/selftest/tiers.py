@@ -19,10 +19,11 @@ from halab import children
 from halab.host import capacity, owner
 from halab.selftest import journal, lint
 from halab.selftest.levels import Level
+from halab.selftest.parts import BENCHMARK_FOLDER
 
 #: The part of the lab tier that has all architectures.
 VARIANTS = "variants"
-_WITH_CLOUDS = ("lab", VARIANTS)
+_WITH_CLOUDS = ("lab", VARIANTS, BENCHMARK_FOLDER)
 #: pytest's exit code for a folder without tests.
 _NO_TESTS = 5
 #: MiB of a host that has room for two of the lab's clouds.
@@ -52,10 +53,15 @@ def run_tiers(
     """
     # A shell's background jobs and their children ignore SIGINT, so a tier could not be interrupted.
     signal.signal(signal.SIGINT, signal.default_int_handler)
+    # pytest has its own session, so it would not notice that the terminal is closed.
+    if signal.getsignal(signal.SIGHUP) is signal.SIG_DFL:
+        signal.signal(signal.SIGHUP, signal.default_int_handler)
     done: list[Tier] = []
     # A failed build is repeated, and so reported, by the test that needs it.
     builds = [(tier, _in_background(project, module, entering)) for tier, module in level.builds if tier in chosen]
-    options = ["-m", level.markers, "-k", match, *(f"--selftest-part={part.name}" for part in level.parts)]
+    options = ["-m", level.markers, "-k", match]
+    if level.part:
+        options.append(f"--selftest-part={level.part.name}")
     try:
         for tiers in _rounds(chosen):
             name = ", ".join(tiers)
@@ -133,7 +139,7 @@ def _workers(name: str, level: Level) -> list[str]:
     side_by_side = ["--dist=loadfile", "--no-loadscope-reorder"]
     if name not in _WITH_CLOUDS:
         return [*side_by_side, f"--numprocesses={_cores() + _SPARE_WORKERS}"]
-    is_quiet = any(part.quiet for part in level.parts)
+    is_quiet = level.part is not None and level.part.quiet
     if name == "lab" and not is_quiet and capacity.memory() >= _TWO_CLOUDS:
         return [*side_by_side, f"--numprocesses={level.lab_workers}", "-vv"]
     return ["-s"]
@@ -162,7 +168,7 @@ def _run(project: Path, name: str, options: Sequence[str], entering: Sequence[st
     try:
         return process.wait()
     except KeyboardInterrupt:
-        print(f"=== {name}: taking down its clouds", flush=True)
         os.killpg(process.pid, signal.SIGINT)
+        print(f"=== {name}: taking down its clouds", flush=True)
         process.wait()
         raise

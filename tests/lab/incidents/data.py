@@ -55,7 +55,7 @@ class TestNoFalseSuccessAndNoLoss:
         assert "could not be asked" not in said
         assert cli(cloud).containers() == before
 
-    @pytest.mark.long("incidents")
+    @pytest.mark.long("incidents", alone=True)
     def test_up_fails_on_a_dead_vip_and_the_command_that_it_names_helps(self, cloud: Cloud) -> None:
         vip = next(one.resource for one in cloud.topology.vips if Service.KEYSTONE in one.services)
         with undone(cloud, "controller-1", f"pcs resource disable {vip} --wait", f"pcs resource enable {vip}"):
@@ -64,7 +64,7 @@ class TestNoFalseSuccessAndNoLoss:
             follow(cloud, said)
             cloud.wait_healthy(300)
 
-    @pytest.mark.long("incidents")
+    @pytest.mark.long("incidents", alone=True)
     def test_up_and_recover_fail_without_a_database_and_the_command_that_they_name_helps(self, cloud: Cloud) -> None:
         stop = "pcs resource disable galera-clone --wait"
         with undone(cloud, "controller-1", stop, "pcs resource enable galera-clone"):
@@ -74,7 +74,7 @@ class TestNoFalseSuccessAndNoLoss:
             cli(cloud).run("recover")
         cloud.wait_healthy(300)
 
-    @pytest.mark.long("incidents")
+    @pytest.mark.long("incidents", alone=True)
     def test_recover_names_the_member_in_standby_that_galera_waits_for(self, cloud: Cloud) -> None:
         # The last member to leave could start alone, so that is the one in standby.
         ban = "pcs resource ban galera-clone controller-{} --wait"
@@ -90,7 +90,7 @@ class TestNoFalseSuccessAndNoLoss:
             cli(cloud).run("recover")
         cloud.wait_healthy(300)
 
-    @pytest.mark.long("incidents")
+    @pytest.mark.long("incidents", alone=True)
     def test_after_two_controllers_were_off_up_brings_the_cloud_back_without_failure_records(
         self, cloud: Cloud
     ) -> None:
@@ -106,7 +106,7 @@ class TestNoFalseSuccessAndNoLoss:
         assert "<failure " not in sh(cloud, "controller-1", "crm_mon -1 --output-as=xml")
         cli(cloud).run("status")
 
-    @pytest.mark.long("incidents")
+    @pytest.mark.long("incidents", alone=True)
     def test_a_replace_that_is_interrupted_leaves_fencing_on_and_up_finishes_it(self, cloud: Cloud) -> None:
         query = "crm_attribute --name stonith-enabled --query --quiet"
         command = [str(ROOT / "halab"), "replace", "controller-3", "--yes", "--discard-data"]

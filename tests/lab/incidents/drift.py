@@ -111,7 +111,7 @@ class TestDrift:
             f"next: ./halab replace compute-1 --stack {cloud.name}",
         ]
 
-    @pytest.mark.long("incidents")
+    @pytest.mark.long("incidents", alone=True)
     def test_a_push_spares_the_users_resource_names_what_it_resets_and_waits_for_maintenance(
         self, cloud: Cloud
     ) -> None:
@@ -138,7 +138,7 @@ class TestDrift:
         finally:
             sh(cloud, "controller-1", "pcs resource delete mine")
 
-    @pytest.mark.long("incidents")
+    @pytest.mark.long("incidents", alone=True)
     def test_a_repair_restores_halabs_account(self, cloud: Cloud) -> None:
         cli(cloud).openstack(f"user set --disable {keystone.HALAB.name}")
         try:
@@ -147,7 +147,7 @@ class TestDrift:
             cli(cloud).run(*UP, "--repair")
         cli(cloud).run("status")
 
-    @pytest.mark.long("incidents")
+    @pytest.mark.long("incidents", alone=True)
     def test_a_repair_restarts_database_and_broker_through_pacemaker(self, cloud: Cloud) -> None:
         files = "/etc/mysql/mariadb.conf.d/99-halab.cnf /etc/rabbitmq/rabbitmq.conf"
         try:
@@ -161,7 +161,7 @@ class TestDrift:
         assert drift(cloud, code=0) == []
         cli(cloud).run("status")
 
-    @pytest.mark.long("incidents")
+    @pytest.mark.long("incidents", alone=True)
     def test_a_repair_brings_back_a_member_whose_cluster_was_stopped(self, cloud: Cloud) -> None:
         try:
             sh(cloud, "controller-3", "timeout 60 systemctl stop corosync")

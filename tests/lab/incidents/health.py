@@ -6,6 +6,7 @@ import json
 import shlex
 import time
 from collections.abc import Iterator
+from concurrent.futures import Future
 from contextlib import ExitStack, contextmanager
 from typing import Any
 
@@ -33,6 +34,16 @@ def status(cloud: Cloud) -> Any:
     print(f"[lab] status: {time.monotonic() - began:.1f} s: {report['health']} {report['troubles']} {report['next']}")
     assert (done.returncode, report["well"]) == ((0, True) if report["health"] == "healthy" else (1, False))
     return report
+
+
+def assert_healthy_until(cloud: Cloud, work: Future[object]) -> None:
+    reports = []
+    while not work.done():
+        reports.append(status(cloud))
+        time.sleep(5)
+    work.result()
+    print(f"[lab] {len(reports)} polls")
+    assert [report["troubles"] for report in reports if not report["well"]] == []
 
 
 def members(report: Any, service: str) -> dict[str, Any]:
@@ -181,7 +192,7 @@ class TestHealth:
         report = status(cloud)
         assert (report["health"], remembered(report)) == ("healthy", False)
 
-    @pytest.mark.long("incidents")
+    @pytest.mark.long("incidents", alone=True)
     def test_status_finds_a_backup_s_lock_and_storage_that_is_not_mounted(self, cloud: Cloud) -> None:
         sleeper = "SELECT id FROM information_schema.processlist WHERE info LIKE 'SELECT SLEEP%'"
         lock = "systemd-run --collect mysql -e 'FLUSH TABLES WITH READ LOCK; SELECT SLEEP(120)'"
@@ -207,7 +218,7 @@ class TestHealth:
             statistics = "echo 'show stat' | socat stdio /run/haproxy/admin.sock | grep ^keystone | cut -d, -f1-8"
             assert wait_for(lambda: status(cloud)["troubles"] == expected, 15), sh(cloud, holder, statistics)
 
-    @pytest.mark.long("incidents")
+    @pytest.mark.long("incidents", alone=True)
     def test_the_advice_ends_a_maintenance_and_a_standby(self, cloud: Cloud) -> None:
         for setting, reason in (("-n maintenance-mode", "maintenance"), ("-N compute-1 -n standby", "standby")):
             with changed(cloud, "controller-1", f"crm_attribute {setting} -v true", f"crm_attribute {setting} -D"):

@@ -137,7 +137,7 @@ class TestKeystone:
             assert {client.log_in("halab", "wrong", at)[0] for at in range(11)} == {401}
             client.new_token()
 
-    @pytest.mark.long("incidents")
+    @pytest.mark.long("incidents", alone=True)
     def test_up_keeps_a_changed_password_own_catalog_entries_and_rotated_keys(self, cloud: Cloud) -> None:
         first, changed = cloud.connection.keys.secrets.value(keystone.ADMIN), uuid.uuid4().hex
         rotated, emptied = rotate_keys(cloud), nodes(cloud)[-1]
@@ -169,7 +169,7 @@ class TestKeystone:
             assert (client.listed("service"), client.listed("endpoint")) == before
             assert [client.log_in("admin", password, -1)[0] for password in (changed, first)] == [201, 401]
 
-    @pytest.mark.long("incidents")
+    @pytest.mark.long("incidents", alone=True)
     @pytest.mark.parametrize("hang", [memcached.LIFETIME + 1, 2 * memcached.DEAD_RETRY + 5])
     def test_logins_go_on_while_a_memcached_hangs_and_nothing_deleted_returns_with_it(
         self, cloud: Cloud, hang: int

@@ -93,14 +93,14 @@ class TestProxy:
         assert wait_for(lambda: bool(sh(cloud, node, f"ip -o address show to {vip}")), timeout, interval=1)
         cloud.wait_healthy(300)
 
-    @pytest.mark.long("incidents")
+    @pytest.mark.long("incidents", alone=True)
     def test_a_controller_reboots_unfenced_and_its_journal_has_no_ordering_cycle(self, cloud: Cloud) -> None:
         node = holder(cloud, Service.GALERA)
         result = cli(cloud).watch("ssh", node, "--", "systemctl", "reboot")
         assert (result["rebooted"], list(result["fenced"]), result["lost"]) == ([node], [], 0)
         assert "ordering cycle" not in sh(cloud, node, "journalctl --boot=-1 _PID=1")
 
-    @pytest.mark.long("incidents")
+    @pytest.mark.long("incidents", alone=True)
     def test_no_login_hangs_after_the_database_s_vip_has_left_a_node_that_lives_on(self, cloud: Cloud) -> None:
         node, resource = holder(cloud, Service.GALERA), cloud.topology.vip(Service.GALERA).resource
         assert client(cloud, "logins")["slowest"] < 30
@@ -112,7 +112,7 @@ class TestProxy:
             sh(cloud, node, f"crm_resource --clear --resource {resource}")
         cloud.wait_healthy(300)
 
-    @pytest.mark.long("incidents")
+    @pytest.mark.long("incidents", alone=True)
     def test_a_session_ends_whose_answer_was_sent_after_its_vip_had_moved(self, cloud: Cloud) -> None:
         node, resource = holder(cloud, Service.GALERA), cloud.topology.vip(Service.GALERA).resource
         with cloud.mysql() as session, ThreadPoolExecutor() as pool:
@@ -152,7 +152,7 @@ class TestProxy:
         assert f"haproxy.service is overridden by {drop_in}" in " ".join(said.split())
         cloud.wait_healthy(300)
 
-    @pytest.mark.long("incidents")
+    @pytest.mark.long("incidents", alone=True)
     def test_reads_at_a_node_that_is_cut_off_are_repeated_elsewhere_within_a_minute(self, cloud: Cloud) -> None:
         proxy = holder(cloud, Service.PLACEMENT)
         victim = next(node for node in CONTROLLERS if node != proxy)
@@ -167,7 +167,7 @@ class TestProxy:
         assert max(seconds for _, seconds in seen) < 60
         cloud.wait_healthy(300)
 
-    @pytest.mark.long("incidents")
+    @pytest.mark.long("incidents", alone=True)
     def test_a_node_that_is_powered_off_by_hand_stays_off_and_is_not_fenced(self, cloud: Cloud) -> None:
         fencings = "stonith_admin --history controller-3"
         before = sh(cloud, "controller-1", fencings)
@@ -180,7 +180,7 @@ class TestProxy:
             cli(cloud).run("up", "--overcommit", "--no-golden", "--no-fence-proof")
         cloud.wait_healthy(300)
 
-    @pytest.mark.long("incidents")
+    @pytest.mark.long("incidents", alone=True)
     def test_standby_and_maintenance_mode_cost_no_data_and_no_node(self, cloud: Cloud) -> None:
         node = writer(cloud)
         there_and_back = (

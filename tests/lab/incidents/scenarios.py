@@ -50,7 +50,7 @@ class TestScenarios:
         assert str(report.verdicts[0].evidence).startswith(f"{member} lacks 20 of")
         cloud.wait_healthy(300)
 
-    @pytest.mark.parametrize("helper", ["guard", pytest.param("up", marks=pytest.mark.long("incidents"))])
+    @pytest.mark.parametrize("helper", ["guard", pytest.param("up", marks=pytest.mark.long("incidents", alone=True))])
     def test_the_faults_of_a_killed_scenario_are_undone(self, cloud: Cloud, helper: str) -> None:
         command, environment = [sys.executable, "-c", KILLED, cloud.name], cli(cloud).environment | children.modules()
         with subprocess.Popen(command, env=environment, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as scenario:
@@ -68,7 +68,7 @@ class TestScenarios:
         assert cloud.node("gateway-1").run("test -e /run/injected", check=False).status == 1
         cloud.wait_healthy(300)
 
-    @pytest.mark.long("incidents")
+    @pytest.mark.long("incidents", alone=True)
     def test_a_one_way_partition_drops_one_direction(self, cloud: Cloud) -> None:
         """Not on the gateway, whose firewall drops the datagram before it is counted."""
         compute, storage = cloud.node("compute-1"), cloud.node("storage-1")

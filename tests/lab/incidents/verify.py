@@ -156,7 +156,7 @@ class TestVerify:
             finally:
                 sh(cloud, other, "mariadb -e 'KILL USER glance'")
 
-    @pytest.mark.long("incidents")
+    @pytest.mark.long("incidents", alone=True)
     def test_a_hung_memcached_is_found_within_a_minute(self, cloud: Cloud) -> None:
         sh(cloud, SECOND, "systemctl kill --signal=STOP memcached")
         try:
@@ -177,7 +177,7 @@ class TestVerify:
         finally:
             sh(cloud, FIRST, "mariadb -e 'DROP DATABASE IF EXISTS mine'")
 
-    @pytest.mark.long("incidents")
+    @pytest.mark.long("incidents", alone=True)
     def test_a_user_s_own_resource_failure_record_and_ddl_under_way_fail_no_check(self, cloud: Cloud) -> None:
         ddl = "CREATE TABLE mine.t (n INT PRIMARY KEY); CREATE USER me; DROP TABLE mine.t; DROP USER me"
         resource = '<primitive id="mine" class="ocf" provider="pacemaker" type="Dummy"/>'

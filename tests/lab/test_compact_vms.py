@@ -1,4 +1,4 @@
-"""An instance on nested KVM. The nodes are emulated VMs, and the compute's processor offers AMD's SVM."""
+"""`compact` in emulated VMs. The compute's processor offers AMD's SVM, and the storage node is a real NFS server."""
 
 from collections.abc import Iterator
 from dataclasses import replace
@@ -8,28 +8,13 @@ from lxml import etree
 
 from halab import Cloud, children
 from halab.fault import workloads
+from halab.verify import volumes
+from halab.verify.command import context
 from tests.lab.cli import LIMIT, Cli, cli
-from tests.lab.cloud import described, sh
+from tests.lab.cloud import attach, described, sh, shipped
+from tests.lab.instances import assert_a_snapshot_keeps_a_volume_s_content
+from tests.lab.tenants_data import observe
 
-STACK = """
-config:
-  halab:stack:
-    variant: collapsed
-    trial: true
-    roles:
-      controller:
-        count: 1
-        memory: 4096
-        vcpus: 2
-        cluster: core
-        membership: full
-        services: [galera, rabbitmq, memcached, haproxy, keystone, glance, placement, nova, neutron, ovn]
-      compute: {count: 1, memory: 2048, cluster: core, membership: remote, services: [nova-compute]}
-      storage: {count: 1, services: [nfs]}
-      gateway: {count: 1, services: [gateway]}
-    cluster:
-      manages: [galera, rabbitmq, memcached, haproxy]
-"""
 #: On a lab host a VM inherits SVM or VMX. halab's own model for emulated VMs has neither.
 FEATURES = ("svm", "npt", "ssse3", "sse4.1", "sse4.2", "popcnt", "aes", "pclmuldq")
 pytestmark = [pytest.mark.long("nested-kvm"), pytest.mark.timeout(4 * LIMIT)]
@@ -58,13 +43,13 @@ def offer_svm(stack: Cli, node: str) -> None:
 
 @pytest.fixture(scope="module")
 def nested() -> Iterator[Cloud]:
-    with described("nested", STACK, "qemu") as made:
+    with described("nested", shipped("compact"), "qemu") as made:
         stack = replace(made, timeout=3 * LIMIT)
         stack.run("up", "--overcommit", "--until", "machine.ready@compute-1")
         offer_svm(stack, "compute-1")
         stack.run("up", "--overcommit", "--no-verify", "--no-fence-proof", "--no-golden")
-        with Cloud.attach("nested", project=stack.workspace.project, state=stack.workspace.state) as cloud:
-            cloud.wait_healthy(600)
+        with attach(stack) as cloud:
+            cloud.wait_healthy(LIMIT)
             yield cloud
 
 
@@ -76,3 +61,33 @@ def test_nova_boots_an_instance_on_kvm_and_it_answers_through_its_floating_ip(ne
     with workloads.canary(nested) as instance:
         accelerator = sh(nested, "compute-1", f"virsh qemu-monitor-command --hmp {instance.server} info kvm")
     assert accelerator == "kvm support: enabled"
+
+
+def test_what_the_clients_of_nfs_have_deleted_is_back_for_them_at_once(nested: Cloud) -> None:
+    api, checks = nested.openstack(timeout=LIMIT), context(nested.connection)
+    nova, cinder = api.compute, api.block_storage
+    image = api.image.create_image("kept", data=b"kept", disk_format="raw", container_format="bare")
+    volume = cinder.wait_for_status(cinder.create_volume(size=1), "available", ["error"], 10, LIMIT)
+    nested.connection.wait(volumes.write(checks, volume.id, 0, "kept"))
+    guest = {"image_id": api.image.find_image("tiny").id, "flavor_id": nova.find_flavor("tiny").id}
+    server = nova.wait_for_server(nova.create_server(name="kept", networks="none", **guest), interval=10, wait=LIMIT)
+    nested.mark()
+    expected = observe(nested, has_booted=True)
+
+    nova.delete_server(server)
+    assert_a_snapshot_keeps_a_volume_s_content(nested)
+    cinder.delete_volume(volume)
+    cinder.wait_for_delete(volume, 10, LIMIT)
+    api.image.delete_image(image)
+    done = nested.reset()
+    print(f"[lab] {done}")
+
+    assert done.restored == ""
+    assert api.image.download_image(image.id).content == b"kept"
+    assert nested.connection.wait(volumes.read(checks, volume.id, [0], 4)) == ["kept"]
+    assert observe(nested, has_booted=True) == expected
+    nova.create_volume_attachment(server, volume.id)
+    cinder.wait_for_status(cinder.get_volume(volume.id), "in-use", ["error"], 10, LIMIT)
+    cinder.wait_for_status(
+        cinder.create_snapshot(volume_id=volume.id, is_forced=True), "available", ["error"], 10, LIMIT
+    )
