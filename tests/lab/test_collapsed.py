@@ -250,5 +250,14 @@ def test_keystone_is_upgraded_under_probes_and_the_other_services_stay(cloud: Cl
     # The first check is about seconds, which another test's cloud on the same host would decide.
     assert [check for check in result.checks[1:] if not check["ok"]] == []
     assert len(result.checks) > 10
+
+
+# xdist hands a worker its next file when two tests are left, so these two are short.
+@pytest.mark.thorough
+def test_the_cloud_of_two_releases_is_verified(cloud: Cloud) -> None:
     cli(cloud).run("verify")
+
+
+@pytest.mark.thorough
+def test_the_upgrade_has_left_no_drift(cloud: Cloud) -> None:
     cli(cloud).run("status", "--drift")

@@ -28,7 +28,7 @@ from tests.learned import lend_tools
 
 pytestmark = [
     *build.needed(),
-    pytest.mark.early(6),  # Later, it would be queued behind test_collapsed.py, and then run alone.
+    pytest.mark.early(6),
     pytest.mark.timeout(LIMIT),
 ]
 DATA = "mysql -N -e 'SHOW DATABASES LIKE \"kept\"'; cat /var/lib/glance/images/kept"

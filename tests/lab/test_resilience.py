@@ -24,7 +24,7 @@ from tests.learned import hand_on
 
 pytestmark = [
     pytest.mark.thorough,
-    pytest.mark.early(7),  # As the last file, it would be queued behind the long last tests of test_collapsed.py.
+    pytest.mark.early(7),
     pytest.mark.timeout(900),
     pytest.mark.skipif(os.geteuid() != 0, reason="the embedded hypervisor needs root"),
 ]
