@@ -8,7 +8,7 @@ from unittest.mock import Mock
 
 import pytest
 
-from halab.errors import RefusedError
+from halab.errors import HalabError, RefusedError
 from halab.selftest import CHOICE, command, levels, passes
 from halab.selftest.command import Asked
 from halab.selftest.parts import PARTS
@@ -69,7 +69,7 @@ def test_a_part_that_fails_or_skips_stops_no_other_and_is_all_that_a_resumed_run
 def test_after_an_interrupt_the_passes_of_the_run_before_do_not_count(checkout: Checkout) -> None:
     checkout.test(LONG)
     checkout.outcomes = {"api": "interrupted"}
-    with pytest.raises(KeyboardInterrupt):
+    with pytest.raises(HalabError, match="test: interrupted; with --resume, the same command"):
         checkout.test(LONG)
     checkout.outcomes = {}
     checkout.test(RESUMED)

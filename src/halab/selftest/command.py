@@ -8,7 +8,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from functools import partial
 
-from halab.errors import DONE, FAILED, RefusedError
+from halab.errors import DONE, FAILED, HalabError, RefusedError
 from halab.host.equipment import own_tools
 from halab.screen.text import duration
 from halab.selftest import CHOICE, durations, levels, parts, passes, variants, workbench
@@ -34,9 +34,16 @@ class Asked:
 def run(workspace: Workspace, asked: Asked) -> int:
     _refuse_contradictions(asked)
     variants(os.environ.get(CHOICE, ""))  # refuses an unknown name before anything runs
-    if stages := _stages(asked):
-        return DONE if _run_in_turn(workspace, stages, asked) else FAILED
-    _, ok = _run_level(workspace, _level(asked), asked)
+    stages = _stages(asked)
+    try:
+        if stages:
+            ok = _run_in_turn(workspace, stages, asked)
+        else:
+            _, ok = _run_level(workspace, _level(asked), asked)
+    except KeyboardInterrupt:
+        can_resume = len(stages) > 1 and not asked.match
+        advice = "; with --resume, the same command leaves out the parts that have passed" if can_resume else ""
+        raise HalabError(f"test: interrupted{advice}") from None
     return DONE if ok else FAILED
 
 

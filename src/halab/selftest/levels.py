@@ -32,10 +32,11 @@ class Level:
     def announcement(self) -> list[str]:
         """What a run says before it begins."""
         warm, cold = self.minutes
+        about = "an estimated" if self.part and not self.part.is_measured else "about"
         return [
             f"{self.name}: {self.runs}",
             f"  builds, unless the cache has it: {', '.join(filter(None, (_WORKBENCH, self.compiles)))}",
-            f"  takes: about {warm} min on two cores, {cold} min with an empty cache",
+            f"  takes: {about} {warm} min on two cores, {cold} min with an empty cache",
         ]
 
 
@@ -57,7 +58,7 @@ ALL = Level(
     "test --all",
     "all that CI runs: two architectures, an evacuation, the Pulumi CLI, a stock host; a skipped test fails the run",
     "not long",
-    (29, 50),
+    (36, 50),
     builds=_BUILDS,
     compiles=_EVERYTHING,
     complete=True,

@@ -72,7 +72,7 @@ PARTS = (
     ),
     Part("faults", "the catalog's faults, RabbitMQ's members, health on a user's way", minutes=70),
     Part("half-dead", "cut links, blocked ports, Redis; no false alarm", minutes=30, quiet=True),
-    Part("measures", "the measures against known harm; a campaign of compare", minutes=10, quiet=True),
+    Part("measures", "the measures against known harm; a campaign of compare", minutes=6, quiet=True, is_measured=True),
     Part("explore", "explore finds a planted setting; it reduces and merges findings", minutes=25, quiet=True),
     Part("imports", "clouds from imported files; lost casts; what explore found", minutes=20),
     Part("architectures", "a lost node, reboots and an instance on every architecture", minutes=65, quiet=True),
