@@ -79,7 +79,13 @@ PARTS = (
     Part("instances", "migration, evacuation, tempest's smoke tests", minutes=60, quiet=True),
     Part("tenants", "reported incidents, resets, and tenants' requests while controllers fail", minutes=45, quiet=True),
     Part("day-two", "computes with servers are removed and rebuilt", minutes=30, builds=(_PULUMI_CLI,), quiet=True),
-    Part("compact", "resets that are killed, refused or restored; three clouds side by side", minutes=13, quiet=True),
+    Part(
+        "compact",
+        "resets that are killed, refused or restored; three clouds side by side",
+        minutes=12,
+        quiet=True,
+        is_measured=True,
+    ),
     Part("guests", "a Debian guest with cloud-init, under plain Pulumi", minutes=10, builds=(_PULUMI_CLI,), quiet=True),
     Part(
         "extensions",
