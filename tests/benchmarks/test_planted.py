@@ -1,4 +1,4 @@
-"""`fault explore` finds misconfigurations of which it knows nothing. docs/guides/explore.md has their sources.
+"""`fault explore` finds misconfigurations of which it knows nothing. docs/reference/measured.md has their sources.
 
 A case counts if its cloud comes up, its written test fails three of five replays, and the unchanged stack passes five.
 """

@@ -20,7 +20,7 @@ from halab.components.variant import Service
 from halab.stack.keys import Keys
 from halab.upgrade import rehearse
 from tests.lab.cli import LIMIT, Cli, cli
-from tests.lab.cloud import down, own_cloud, sh, survives_the_vip_owner_s_loss
+from tests.lab.cloud import attach, down, own_cloud, sh, survives_the_vip_owner_s_loss
 from tests.lab.incidents.api import TestApi
 from tests.lab.incidents.data import TestNoFalseSuccessAndNoLoss
 from tests.lab.incidents.drift import TestDrift
@@ -159,7 +159,7 @@ def test_a_fork_has_what_was_saved_and_what_happens_to_it_stays_there(cloud: Clo
     sh(cloud, "controller-1", "mysql -e 'UPDATE kept.t SET n = 8'; echo later >/srv/halab-shared/glance/kept")
     original, fork = cli(cloud).containers(), Cli("mine", cli(cloud).folder)
     cli(cloud).json("fork", cloud.name, fork.stack, "--snapshot", "lab", "--overcommit")
-    with Cloud.attach(fork.stack, project=fork.folder / "p", state=fork.folder / "s") as attached:
+    with attach(fork) as attached:
         attached.wait_healthy(120)
         assert attached.openstack().authorize()
     assert fork.ssh("controller-1", row).split() == ["7", "saved"]
