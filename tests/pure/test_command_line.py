@@ -145,6 +145,14 @@ def test_help_does_not_load_what_only_a_running_command_needs() -> None:
     assert printed_by_a_new_python(script)[-1] == "[]"
 
 
+def test_a_command_loads_no_other_command() -> None:
+    script = (
+        "import sys; from halab.cli.app import run; run(['status', '--help']); "
+        "print([m for m in ('status', 'up', 'fault', 'snapshot') if f'halab.cli.{m}' in sys.modules])"
+    )
+    assert printed_by_a_new_python(script)[-1] == "['status']"
+
+
 def test_ssh_is_loaded_with_the_first_remote_and_not_within_the_timeout_of_its_first_request() -> None:
     loaded = "print([m for m in ('asyncssh', 'cryptography', 'pycdlib') if m in sys.modules])"
     script = (

@@ -36,9 +36,9 @@ def test_the_picture_shows_the_default_stack_as_it_is() -> None:
 def test_every_command_and_option_that_a_page_shows_exists(page: Path) -> None:
     from typer.main import get_command
 
-    from halab.cli.app import app
+    from halab.cli.app import application
 
-    known = get_command(app).commands  # type: ignore[attr-defined]
+    known = get_command(application()).commands  # type: ignore[attr-defined]
     for name, rest in re.findall(r"\./halab ([a-z][a-z-]*)([^`\n#|]*)", page.read_text()):
         assert name in known
         said = rest.partition(" -- ")[0]

@@ -17,7 +17,7 @@ from unittest import mock
 
 import typer.main
 
-from halab.cli.app import app
+from halab.cli.app import application
 from halab.components.variant import Role, keys
 from halab.stack import hypervisors
 from halab.stack.workspace import Workspace
@@ -29,7 +29,7 @@ IDLE = "released-surface"
 
 def commands() -> dict[str, dict[str, dict[str, Any]]]:
     """Every command, also the hidden ones, with its options by each spelling and its arguments by position."""
-    return dict(_commands("halab", typer.main.get_command(app)))
+    return dict(_commands("halab", typer.main.get_command(application())))
 
 
 def _commands(path: str, command: Any) -> Iterator[tuple[str, dict[str, dict[str, Any]]]]:

@@ -13,7 +13,6 @@ import typer
 
 from halab import debug
 from halab.backend.hypervisor.paths import state_folder
-from halab.cli import fault, fence_daemon, image, release, snapshot
 from halab.components.variant import StackError
 from halab.errors import DONE, FAILED, REFUSED, HalabError, of_host
 from halab.project import VERSION
@@ -28,45 +27,51 @@ GROUPS = {
     "Look after this host": ("doctor", "list", "prune", "image", "release", "uninstall"),
     "Work on halab and its stack files": ("schema", "bench", "test"),
 }
-#: The modules of the commands that only halab's own Pulumi program runs.
-_HIDDEN_MODULES = ("plugin", "upload", "step", "egress", "host", "host_link", "layers")
-_COMMAND_GROUPS = {"fault": fault.app, "snapshot": snapshot.app, "image": image.app, "release": release.app}
+#: The module of each command. Only halab's own Pulumi program runs those outside GROUPS.
+_MODULES = {
+    **{name: name for names in GROUPS.values() for name in names},
+    **{name: name for name in ("plugin", "upload", "step", "egress", "host")},
+    "host-link": "host_link",
+    "sweep-layers": "layers",
+    "fence-daemon": "fence_daemon",
+}
 _HELP_OPTIONS = ["-h", "--help"]
 #: What typer makes of a KeyboardInterrupt.
 _INTERRUPTED = 130
 
-app = typer.Typer(
-    name="halab",
-    help="Highly available OpenStack test clouds on libvirt, one stack per architecture.\n\nTo begin, "
-    "[bold]./halab up[/bold] builds and verifies the default stack, collapsed. docs/tutorial.md goes on from there.",
-    epilog="[bold]Where data is lost:[/bold] down, prune and uninstall delete a cloud with all its data. "
-    "snapshot restore, fault run and compare --run put a snapshot in place of the cloud. reset deletes what tenants "
-    "have made. replace and up --at-once give nodes empty disks.\n\nExit codes: 0 done, 1 failed, 2 bad input or a "
-    "missing requirement.",
-    no_args_is_help=True,
-    rich_markup_mode="rich",
-    pretty_exceptions_enable=False,
-    add_completion=False,
-    context_settings={"help_option_names": _HELP_OPTIONS},
-)
+
+def application(*names: str) -> typer.Typer:
+    """The command line with these commands. Without names it has all, which takes longer to load."""
+    app = typer.Typer(
+        name="halab",
+        help="Highly available OpenStack test clouds on libvirt, one stack per architecture.\n\nTo begin, "
+        "[bold]./halab up[/bold] builds and verifies the default stack, collapsed. "
+        "docs/tutorial.md goes on from there.",
+        epilog="[bold]Where data is lost:[/bold] down, prune and uninstall delete a cloud with all its data. "
+        "snapshot restore, fault run and compare --run put a snapshot in place of the cloud. reset deletes what "
+        "tenants have made. replace and up --at-once give nodes empty disks.\n\nExit codes: 0 done, 1 failed, 2 bad "
+        "input or a missing requirement.",
+        no_args_is_help=True,
+        rich_markup_mode="rich",
+        pretty_exceptions_enable=False,
+        add_completion=False,
+        context_settings={"help_option_names": _HELP_OPTIONS},
+    )
+    app.callback()(_options)
+    for name in names or _MODULES:
+        _register(app, name)
+    return app
 
 
-def _register(name: str) -> None:
-    """Add the command of the module with that name: by its `register`, or else as its function of the same name."""
-    if name in _COMMAND_GROUPS:
-        app.add_typer(_COMMAND_GROUPS[name], name=name)
-        return
-    module = import_module(f"halab.cli.{name}")
+def _register(app: typer.Typer, name: str) -> None:
+    """Add a command: by its module's `register`, as its module's group, or else as its function of the same name."""
+    module = import_module(f"halab.cli.{_MODULES[name]}")
     if hasattr(module, "register"):
         module.register(app)
+    elif hasattr(module, "app"):
+        app.add_typer(module.app, name=name)
     else:
         app.command(name, help=module.HELP, epilog=module.EPILOG)(getattr(module, name))
-
-
-for _names in (*GROUPS.values(), _HIDDEN_MODULES):
-    for _name in _names:
-        _register(_name)
-app.add_typer(fence_daemon.app, name="fence-daemon", hidden=True)
 
 
 def _print_version(asked: bool) -> None:
@@ -75,7 +80,6 @@ def _print_version(asked: bool) -> None:
         raise typer.Exit
 
 
-@app.callback()
 def _options(
     version: Annotated[bool, typer.Option("--version", callback=_print_version, help="Print halab's version.")] = False,
     write_debug_log: Annotated[
@@ -91,12 +95,14 @@ def _options(
 
 
 @cache
-def command_tree() -> Any:
-    """The root command, with all commands below it as the help shows them."""
-    root: Any = typer.main.get_command(app)
+def command_tree(*names: str) -> Any:
+    """The root command, with these commands or else all below it, as the help shows them."""
+    root: Any = typer.main.get_command(application(*names))
     _hide_python_types(root)
-    for title, names in GROUPS.items():
-        for name in names:
+    for title, members in GROUPS.items():
+        for name in members:
+            if name not in root.commands:
+                continue
             root.commands[name] = root.commands.pop(name)  # The help follows the order of this dictionary.
             root.commands[name].rich_help_panel = title
     return root
@@ -130,7 +136,8 @@ def run(arguments: list[str]) -> int:
 
 
 def _dispatch(arguments: list[str]) -> int:
-    code = command_tree()(arguments, prog_name="halab", standalone_mode=False)
+    named = [word for word in arguments[:1] if word in _MODULES]
+    code = command_tree(*named)(arguments, prog_name="halab", standalone_mode=False)
     if code == _INTERRUPTED:
         raise KeyboardInterrupt
     return code if isinstance(code, int) else DONE

@@ -6,7 +6,7 @@ import typer
 
 from halab.cli import options
 
-app = typer.Typer(help="Start or stop a stack's fence_virtd.", no_args_is_help=True)
+app = typer.Typer(help="Start or stop a stack's fence_virtd.", no_args_is_help=True, hidden=True)
 
 
 @app.command("start")
