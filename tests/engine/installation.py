@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import fcntl
 import os
 import subprocess
 import sys
@@ -34,3 +35,12 @@ def install(folder: Path) -> Path:
     options = ("--quiet", "--no-deps", "--ignore-installed", "--no-compile")
     run(venv / "bin/python", "-m", "pip", "install", *options, f"git+file://{repository}", cwd=folder)
     return venv
+
+
+def shared(folders: pytest.TempPathFactory) -> Path:
+    """Such an environment for tests that only use it. All of a run's workers get the same one."""
+    own = folders.getbasetemp()
+    folder = (own.parent if "PYTEST_XDIST_WORKER" in os.environ else own) / "installed"
+    with folder.with_suffix(".lock").open("w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        return folder / "venv" if folder.exists() else install(folder)

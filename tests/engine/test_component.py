@@ -37,7 +37,7 @@ def folder() -> Iterator[Path]:
 
 @pytest.fixture(scope="module")
 def venv(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    return installation.install(tmp_path_factory.mktemp("installed"))
+    return installation.shared(tmp_path_factory)
 
 
 @pytest.fixture

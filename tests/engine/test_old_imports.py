@@ -29,7 +29,7 @@ except ModuleNotFoundError as error:
 
 @pytest.fixture(scope="module")
 def python(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    return installation.install(tmp_path_factory.mktemp("installed")) / "bin" / "python"
+    return installation.shared(tmp_path_factory) / "bin" / "python"
 
 
 def test_in_a_checkout_both_names_give_the_same_modules(tmp_path: Path) -> None:

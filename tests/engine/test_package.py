@@ -24,11 +24,16 @@ def folder() -> Iterator[Path]:
 
 
 @pytest.fixture(scope="module")
-def halab(folder: Path) -> Halab:
+def venv(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    return installation.shared(tmp_path_factory)
+
+
+@pytest.fixture(scope="module")
+def halab(venv: Path, folder: Path) -> Halab:
     """Runs the installed command in an empty folder."""
     (folder / "lab").mkdir()
     homes = {"HALAB_STATE": f"{folder}/state", "HALAB_CACHE": f"{folder}/cache"}
-    return partial(installation.run, installation.install(folder) / "bin/halab", cwd=folder / "lab", **homes)
+    return partial(installation.run, venv / "bin/halab", cwd=folder / "lab", **homes)
 
 
 def test_it_says_its_version(halab: Halab) -> None:
@@ -48,8 +53,8 @@ def test_the_five_architectures_and_the_images_come_with_it(halab: Halab) -> Non
     assert "controller" in halab("image", "list")
 
 
-def test_halab_s_own_tests_do_not_come_with_it_and_their_command_says_so(halab: Halab, folder: Path) -> None:
-    assert list(folder.glob("venv/lib/*/site-packages/halab/selftest")) == []
+def test_halab_s_own_tests_do_not_come_with_it_and_their_command_says_so(halab: Halab, venv: Path) -> None:
+    assert list(venv.glob("lib/*/site-packages/halab/selftest")) == []
     with pytest.raises(AssertionError, match=r"test: the package has no tests; run \./halab test in a checkout"):
         halab("test")
 
@@ -63,11 +68,11 @@ def test_the_examples_work_by_name_and_a_wrong_name_leads_to_them(halab: Halab, 
 
 
 def test_pytest_has_the_plugin_once_and_no_warning_also_with_the_checkout_s_conftest(
-    halab: Halab, folder: Path
+    halab: Halab, venv: Path, folder: Path
 ) -> None:
     (folder / "lab/conftest.py").write_text((ROOT / "tests/conftest.py").read_text())
     for options in (["--noconftest"], []):
         said = installation.run(
-            folder / "venv/bin/python", "-m", "pytest", "--markers", "-Werror", *options, cwd=folder / "lab"
+            venv / "bin/python", "-m", "pytest", "--markers", "-Werror", *options, cwd=folder / "lab"
         )
         assert said.count("@pytest.mark.halab(") == 1
