@@ -17,13 +17,12 @@ from halab.host.waiting import wait_for
 from halab.snapshot import manifest
 from halab.snapshot.passphrase import VARIABLE
 from tests.lab.cli import require_host
-from tests.lab.support.system_libvirtd import FILE, SystemTrial
+from tests.lab.support.system_libvirtd import SystemTrial
 from tests.lab.system_libvirtd import system_libvirtd
-from tests.lab.trial import LIMIT, STACK, Trial
+from tests.lab.trial import LIMIT, ONE_NODE, Trial
 from tests.learned import hand_on
 
 pytestmark = [pytest.mark.long("api"), pytest.mark.timeout(1800)]
-ONE = STACK.replace("count: 3", "count: 1").replace("uri: embedded, ", "") + "    trial: true\n"
 
 
 @pytest.fixture(scope="module")
@@ -35,8 +34,7 @@ def stack() -> Iterator[Trial]:
             shutil.copytree(learned, folder / "host/var/cache/libvirt")
         hand_on(folder / "s")
         with system_libvirtd(folder / "host", kvm=virt_type(folder / "s").kvm) as inside:
-            made = SystemTrial(folder, inside)
-            (made.project / FILE).write_text(ONE)
+            made = SystemTrial(folder, inside, ONE_NODE)
             made.up()
             yield made
 

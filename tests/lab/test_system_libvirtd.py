@@ -1,6 +1,6 @@
 """A stack on the libvirtd of its host, which others use too: up, mended, saved, brought back, down.
 
-One story, in order, on three VMs that have no steps; with the official Pulumi CLI, as such a host has it.
+One story, in order, on VMs that have no steps; with the official Pulumi CLI, as such a host has it.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ from tests.engine.cli import build, home
 from tests.lab.support.clocks import worst_errors
 from tests.lab.support.system_libvirtd import FILE, SystemTrial
 from tests.lab.system_libvirtd import system_libvirtd
-from tests.lab.trial import ALL, LIMIT, ROOT, UP
+from tests.lab.trial import ALL, LIMIT, ONE_NODE, ROOT, STACK, UP
 from tests.learned import LACKING, hand_on
 
 pytestmark = [
@@ -43,21 +43,22 @@ pytestmark = [
 FOREIGN = """
 <network><name>lab</name><bridge name='virbr77'/><dns enable='no'/><ip address='192.168.77.1' prefix='24'/></network>
 """
-#: Of somebody else, named as the stack's second VM.
+#: Of somebody else, named as the stack's first VM.
 NAMESAKE = """
-<domain type='qemu'><name>halab-bare-controller-2</name><memory unit='MiB'>16</memory>
+<domain type='qemu'><name>halab-bare-controller-1</name><memory unit='MiB'>16</memory>
 <os><type arch='x86_64' machine='pc'>hvm</type></os></domain>
 """
 
 
 @pytest.fixture(scope="module")
-def stack() -> Iterator[SystemTrial]:
-    """One that is not up yet, on a host that others use too."""
+def stack(request: pytest.FixtureRequest) -> Iterator[SystemTrial]:
+    """One that is not up yet, on a host that others use too. Only the long tests need more than one VM."""
+    has_long_tests = any(test.get_closest_marker("long") for test in request.session.items if test.path == request.path)
     with tempfile.TemporaryDirectory(prefix="hl") as name:
         folder = Path(name)
         hand_on(folder / "s")
         with system_libvirtd(folder / "host", kvm=virt_type(folder / "s").kvm) as inside:
-            made = SystemTrial(folder, inside)
+            made = SystemTrial(folder, inside, STACK if has_long_tests else ONE_NODE)
             if not build.reason():
                 made.environment["PULUMI_HOME"] = str(home.make(folder / "pulumi"))
             made.environment |= {"PULUMI_DIY_BACKEND_GZIP": "true", "SSH_AUTH_SOCK": str(folder / "dead")}
@@ -70,24 +71,25 @@ def test_what_bears_a_name_of_the_stack_s_is_an_error_and_nothing_is_made(stack:
     stack.define(NAMESAKE)
     before = stack.kept()
     said = stack.run(*UP, code=2)
-    assert "domain halab-bare-controller-2: exists on qemu:///system and is not this stack's" in said
+    assert "domain halab-bare-controller-1: exists on qemu:///system and is not this stack's" in said
     assert "nothing was created" in said
     assert stack.kept() == before
     assert not stack.root.exists()
-    stack.virsh("undefine", "halab-bare-controller-2")
+    stack.virsh("undefine", "halab-bare-controller-1")
 
 
 def test_it_comes_up_beside_what_is_there_and_a_second_up_changes_nothing(stack: SystemTrial) -> None:
     began = time.monotonic()
-    assert len(stack.steps()) > 10
+    assert {f"VM {node}" for node in stack.nodes} < set(stack.steps())
     print(f"[lab] up on a system libvirtd: {time.monotonic() - began:.1f} s")
-    assert stack.running() == ALL
+    assert stack.running() == stack.nodes
     assert stack.kept()[1:] == (["halab-bare-cloud", "halab-bare-outer", "lab"], ["halab-bare"])
     assert stack.hypervisor.fence.listening()
     assert stack.steps() == []
     (row,) = (one for one in json.loads(stack.halab("list", "--json"))["stacks"] if one["name"] == "bare")
     assert json.loads((stack.root / "halab.json").read_text())["engine"] == ("embedded" if build.reason() else "cli")
-    assert (row["running"], row["hypervisor"], row["file"]) == (3, "qemu:///system", str(stack.project / FILE))
+    assert row["running"] == len(stack.nodes)
+    assert (row["hypervisor"], row["file"]) == ("qemu:///system", str(stack.project / FILE))
 
 
 def pulumi(stack: SystemTrial, line: str, code: int = 0, **settings: str) -> str:
@@ -116,7 +118,7 @@ def test_a_second_user_who_takes_the_name_is_refused_and_deletes_nothing_with_do
     assert "not removed, since it is not this stack's: pool halab-bare (of another cloud with the same name)" in said
     (stack.project / FILE).write_text(described)
     assert (stack.kept(), stack.ids(), sorted(stack.pool.iterdir())) == before
-    assert len(list(stack.host.glob("var/log/libvirt/qemu/halab-bare-*-console.log"))) == len(ALL)
+    assert len(list(stack.host.glob("var/log/libvirt/qemu/halab-bare-*-console.log"))) == len(stack.nodes)
 
 
 def test_a_second_copy_is_refused_in_a_line_that_says_how_to_have_another(stack: SystemTrial) -> None:
@@ -133,31 +135,32 @@ def test_networks_that_were_taken_away_come_back_under_the_vms_that_run(stack: S
     stack.virsh("net-destroy", "halab-bare-outer")
     said = stack.run(*UP)
     assert "hypervisor: qemu:///system" in said
-    assert "halab-bare-cloud had lost its bridge, had 3 of its nodes' interfaces off its bridge: repaired" in said
+    damage = f"had lost its bridge, had {len(stack.nodes)} of its nodes' interfaces off its bridge"
+    assert f"halab-bare-cloud {damage}: repaired" in said
     assert "network halab-bare-outer was undefined, was stopped: repaired" in said
     assert stack.ids() == before
-    assert len(links(stack.inside, "master", bridge)) == len(ALL)
+    assert len(links(stack.inside, "master", bridge)) == len(stack.nodes)
     assert stack.hypervisor.fence.listening()
 
 
 def test_it_is_saved_and_brought_back_with_its_vms_where_they_were(stack: SystemTrial) -> None:
     began = time.monotonic()
-    for node in ALL:
+    for node in stack.nodes:
         stack.wait_for_sshd(node)
         assert wait_for(lambda node=node: stack.ssh(node, "touch /run/before").returncode == 0, LIMIT)  # type: ignore[misc]
     print(f"[lab] login to all VMs: after {time.monotonic() - began:.1f} s more")
     (stack.pool / "mine.iso").write_text("somebody else's")
     stack.run("snapshot", "save", "there", "--as-it-is")
-    assert stack.ssh(ALL[0], "touch /run/after").returncode == 0
+    assert stack.ssh(stack.nodes[0], "touch /run/after").returncode == 0
     stack.run("snapshot", "restore", "there")
     addresses = [node.ip for node in derive(load(stack.project, "bare")).nodes]
     assert max(worst_errors(stack.inside, addresses, seconds=0)) < 0.25
-    for node in ALL:
+    for node in stack.nodes:
         assert stack.ssh(node, "test -e /run/before -a ! -e /run/after").returncode == 0, node
     assert stack.hypervisor.fence.listening()
     assert stack.steps() == []
     (row,) = json.loads(stack.halab("snapshot", "list", "--json"))
-    assert (row["name"], row["cloud"], row["vms"], row["damaged"]) == ("there", "bare", 3, "")
+    assert (row["name"], row["cloud"], row["vms"], row["damaged"]) == ("there", "bare", len(stack.nodes), "")
     assert (stack.pool / "mine.iso").read_text() == "somebody else's"
     (stack.pool / "mine.iso").unlink()
 
@@ -183,20 +186,20 @@ def test_a_second_cloud_comes_up_beside_it_and_each_fences_its_own_vms(stack: Sy
 
 def test_a_paused_vm_goes_on(stack: SystemTrial) -> None:
     before = stack.ids()
-    stack.virsh("suspend", "halab-bare-controller-2")
+    stack.virsh("suspend", "halab-bare-controller-1")
     stack.run(*UP)
-    assert (stack.virsh("domstate", "halab-bare-controller-2").strip(), stack.ids()) == ("running", before)
+    assert (stack.virsh("domstate", "halab-bare-controller-1").strip(), stack.ids()) == ("running", before)
 
 
 def test_plain_pulumi_up_starts_the_vms_and_the_fence_daemon_that_a_reboot_has_ended(stack: SystemTrial) -> None:
     described = (stack.project / FILE).read_text()
-    for node in ALL:
+    for node in stack.nodes:
         stack.virsh("destroy", f"halab-bare-{node}")
     stack.hypervisor.fence.stop()
     said = pulumi(stack, "up -s bare --yes --config verify=false")
     (stack.project / FILE).write_text(described)
-    assert f"{', '.join(ALL)}: not running; the update starts them and fencing" in said
-    assert stack.running() == ALL
+    assert f"{', '.join(stack.nodes)}: not running; the update starts them and fencing" in said
+    assert stack.running() == stack.nodes
     assert stack.hypervisor.fence.listening()
 
 
@@ -205,7 +208,7 @@ def test_a_vm_that_was_removed_by_hand_is_made_again_and_no_other(stack: SystemT
     before = stack.ids()
     stack.virsh("destroy", "halab-bare-controller-3")
     stack.virsh("undefine", "halab-bare-controller-3")
-    stack.define(NAMESAKE.replace("controller-2", "controller-3"))
+    stack.define(NAMESAKE.replace("controller-1", "controller-3"))
     assert "domain halab-bare-controller-3: exists on" in stack.run("snapshot", "restore", "there", code=2)
     assert "domain halab-bare-controller-3: exists on" in stack.run(*UP, code=2)
     stack.virsh("undefine", "halab-bare-controller-3")

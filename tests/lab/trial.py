@@ -37,6 +37,7 @@ config:
     cluster:
       manages: [galera, rabbitmq, haproxy]
 """
+ONE_NODE = STACK.replace("count: 3", "count: 1") + "    trial: true\n"
 PROGRAM = """
 import runpy
 import sys

@@ -17,9 +17,7 @@ from tests.stock.host import StockHost
 _INSTALLATION = Path("/opt/pulumi")
 #: What a person would answer at Pulumi's prompts, on a host without a network.
 _ANSWERS = "PULUMI_CONFIG_PASSPHRASE=secret PULUMI_SKIP_CONFIRMATIONS=true PULUMI_SKIP_UPDATE_CHECK=true"
-_ONE_NODE = trial.STACK.replace("hypervisor: {uri: embedded, domain_type: qemu}", "trial: true").replace(
-    "count: 3", "count: 1"
-)
+_ONE_NODE = trial.ONE_NODE.replace("    hypervisor: {uri: embedded, domain_type: qemu}\n", "")
 
 
 @contextmanager

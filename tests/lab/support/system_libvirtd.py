@@ -7,7 +7,7 @@ from pathlib import Path
 
 from halab.components.model.topology import derive
 from halab.components.variant import load
-from tests.lab.trial import ALL, LIMIT, ROOT, STACK, Trial
+from tests.lab.trial import LIMIT, ROOT, Trial
 
 FILE = "stacks/Pulumi.bare.yaml"
 
@@ -15,9 +15,10 @@ FILE = "stacks/Pulumi.bare.yaml"
 class SystemTrial(Trial):
     """On a libvirtd that halab finds by itself. `host`: the folder that has what this libvirtd keeps."""
 
-    def __init__(self, folder: Path, inside: tuple[str, ...]) -> None:
-        super().__init__(folder, STACK.replace("uri: embedded, ", ""), inside)
+    def __init__(self, folder: Path, inside: tuple[str, ...], stack: str) -> None:
+        super().__init__(folder, stack.replace("uri: embedded, ", ""), inside)
         self.host = folder / "host"
+        self.nodes = [node.name for node in derive(load(self.project, "bare")).nodes]
 
     @property
     def uri(self) -> str:
@@ -50,7 +51,7 @@ class SystemTrial(Trial):
 
     def ids(self) -> dict[str, str]:
         """Each VM's number, of which a VM that was switched off and on has another."""
-        return {name: self.virsh("domid", f"halab-bare-{name}").strip() for name in ALL}
+        return {name: self.virsh("domid", f"halab-bare-{name}").strip() for name in self.nodes}
 
     def wait_for_sshd(self, node: str) -> None:
         ip = derive(load(self.project, "bare")).node(node).ip
