@@ -27,10 +27,13 @@ HERE = Path(__file__).parent
 _SOURCES = ("tests/stock/install.sh", "halab", "pyproject.toml", "requirements.lock")
 #: AMD's SVM gives the host a /dev/kvm of its own.
 _CPU = "qemu64,+svm,+npt,+ssse3,+sse4.1,+sse4.2,+popcnt,+aes,+pclmulqdq,+rdrand,+sha-ni"
+#: Go uses the SHA instructions only beside AVX. Without them, the Pulumi CLI needs half a minute for each passphrase.
+#: Without XSAVEOPT, QEMU does not let the kernel switch XSAVE on, and the boot hangs.
+_AVX = "+xsave,+xsaveopt,+avx"
 _KERNEL = "root=/dev/vda rw console=ttyS0 quiet mitigations=off norandmaps init_on_alloc=0 tsc=reliable"
 #: Seconds of this machine's clock.
 _BOOT_TIMEOUT = 900
-_NICENESS = 13
+_NICENESS = 11
 TAP = "tap"
 #: The command that runs a module of the checkout on the host.
 PYTHON = "PYTHONPATH=src /var/cache/halab/venv/*/bin/python"
@@ -102,6 +105,7 @@ class StockHost:
         self.folder, self._tree, self._memory, self._mac = folder, root, memory, mac
         self._real_time = real_time
         self._clock = ["-smp", "3"] if real_time else ["-icount", "shift=0"]
+        self._cpu = _CPU if real_time else f"{_CPU},{_AVX}"
         self._kernel = f"{_KERNEL} isolcpus=0" if real_time else _KERNEL
         self._kernel += f" {_read(root / 'etc/kernel/cmdline').decode().strip()}"
         self._qemu: subprocess.Popen[bytes] | None = None
@@ -150,7 +154,7 @@ class StockHost:
         console.unlink(missing_ok=True)
         qemu = ["qemu-system-x86_64", "-nodefaults", "-display", "none", "-serial", f"file:{console}", "-no-reboot"]
         qemu += ["-monitor", f"unix:{self.folder}/monitor,server=on,wait=off", *options]
-        qemu += ["-accel", "tcg,tb-size=768", *self._clock, "-cpu", _CPU, "-m", str(self._memory)]
+        qemu += ["-accel", "tcg,tb-size=768", *self._clock, "-cpu", self._cpu, "-m", str(self._memory)]
         qemu += ["-kernel", str(boot / "vmlinuz"), "-initrd", str(boot / "initrd.img"), "-append", self._kernel]
         qemu += ["-drive", f"file={self.folder}/disk,format=raw,if=none,id=disk,cache=unsafe"]
         qemu += ["-device", "virtio-blk,drive=disk,ioeventfd=off,event_idx=off"]

@@ -13,6 +13,7 @@ from pathlib import Path
 
 from halab.host import pins
 from halab.image import build, spec
+from halab.image.cache import image_directory
 from halab.project import ROOT
 from tests.engine.cli.build import cli
 from tests.stock import host
@@ -26,13 +27,17 @@ _SOURCES = ("tests/stock/disk.sh", "tests/stock/host.py", "tests/stock/suspended
 
 
 def _images() -> dict[Path, Path]:
-    """The packages for a container, and a VM's image."""
-    return {build([spec.installed("base")])[0] / "root": Path("/srv/tree")} | host.cached([spec.disk("controller")])
+    """The packages for a container, and a VM's image.
+
+    These VMs run no service, so the smallest image stands in for the controller's. That saves a minute of copying.
+    """
+    packages, smallest = build([spec.installed("base"), spec.disk("gateway")])
+    return {packages / "root": Path("/srv/tree"), smallest: image_directory("controller", Path("/var/cache/halab"))}
 
 
 def _key() -> str:
     qemu = subprocess.check_output(["qemu-system-x86_64", "--version"], text=True)
-    contents = [host.tree(), cli(), pins.PLUGINS, *_images()]
+    contents = [host.tree(), cli(), pins.PLUGINS, *_images().items()]
     sources = [(ROOT / name).read_text() for name in _SOURCES]
     return hashlib.sha256(repr([qemu, contents, sources]).encode()).hexdigest()
 
