@@ -27,7 +27,7 @@ HERE = Path(__file__).parent
 _SOURCES = ("tests/stock/install.sh", "halab", "pyproject.toml", "requirements.lock")
 #: AMD's SVM gives the host a /dev/kvm of its own.
 _CPU = "qemu64,+svm,+npt,+ssse3,+sse4.1,+sse4.2,+popcnt,+aes,+pclmulqdq,+rdrand,+sha-ni"
-#: Go uses the SHA instructions only beside AVX. Without them, the Pulumi CLI needs half a minute for each passphrase.
+#: The Pulumi CLI hashes its passphrase a million times, and Go uses the SHA instructions only if there is AVX too.
 #: Without XSAVEOPT, QEMU does not let the kernel switch XSAVE on, and the boot hangs.
 _AVX = "+xsave,+xsaveopt,+avx"
 _KERNEL = "root=/dev/vda rw console=ttyS0 quiet mitigations=off norandmaps init_on_alloc=0 tsc=reliable"

@@ -29,7 +29,7 @@ _SOURCES = ("tests/stock/disk.sh", "tests/stock/host.py", "tests/stock/suspended
 def _images() -> dict[Path, Path]:
     """The packages for a container, and a VM's image.
 
-    These VMs run no service, so the smallest image stands in for the controller's. That saves a minute of copying.
+    These VMs run no service, so a small image stands in for the controller's: emulation makes copying it slow.
     """
     packages, smallest = build([spec.installed("base"), spec.disk("gateway")])
     return {packages / "root": Path("/srv/tree"), smallest: image_directory("controller", Path("/var/cache/halab"))}
