@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 import sys
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
@@ -11,8 +12,9 @@ from pathlib import Path
 import pytest
 
 from halab import children, tools
-from halab.embedded.providers.libvirt.helper import Helper, Module
+from halab.embedded.providers.libvirt.helper import Helper, LibvirtError, Module
 from halab.host.waiting import wait_for
+from halab.project import ROOT
 from halab.provider import ProviderError
 
 pytestmark = pytest.mark.skipif(not tools.are_made(), reason="needs halab's tools")
@@ -44,6 +46,13 @@ def test_an_error_has_libvirts_code_and_words(binding: Module) -> None:
     assert raised.value.get_error_message() == str(raised.value)
     with pytest.raises(TypeError):
         connection.lookupByName()
+
+
+def test_an_error_has_every_detail_that_the_source_asks_one_for() -> None:
+    source = "".join(file.read_text() for file in (ROOT / "src/halab").rglob("*.py"))
+    asked = set(re.findall(r"\.(get_(?:error_\w+|int\d|str\d))\(", source))
+    assert "get_error_code" in asked
+    assert asked - set(dir(LibvirtError)) == set()
 
 
 def test_threads_get_their_own_answers(binding: Module) -> None:

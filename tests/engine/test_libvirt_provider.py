@@ -439,6 +439,16 @@ def test_a_folder_that_holds_files_already_is_no_pool_and_keeps_them(qemu: Drive
 
 
 @needs_libvirt
+def test_a_pool_that_has_lost_its_folder_in_an_interrupted_deletion_goes(qemu: Driver, host: Hypervisor) -> None:
+    made = qemu.create(POOL, {"name": "p", "type": "dir", "target": {"path": "/var/lib/libvirt/images/p"}})
+    stopped = api().open(host.uri).storagePoolLookupByName("p")
+    stopped.destroy()
+    stopped.delete(0)
+    qemu.delete(POOL, made)
+    assert qemu.read(POOL, made) is None
+
+
+@needs_libvirt
 def test_a_domain_that_does_not_start_is_undefined_again(qemu: Driver, pool: Created, tmp_path: Path) -> None:
     junk = tmp_path / "kernel"
     junk.write_bytes(b"not a kernel" * 1000)

@@ -23,11 +23,11 @@ _PROTOCOL = 5
 
 
 class LibvirtError(Exception):
-    """The binding's libvirtError. `details` begin with its code, its domain and its message."""
+    """The binding's libvirtError. `details` are the nine fields of libvirt's virError."""
 
     def __init__(self, text: str, details: Sequence[Any] | None = None) -> None:
         super().__init__(text)
-        self._details = details or (None, None, None)
+        self._details = details or (None,) * 9
 
     def get_error_code(self) -> Any:
         return self._details[0]
@@ -37,6 +37,10 @@ class LibvirtError(Exception):
 
     def get_error_message(self) -> Any:
         return self._details[2]
+
+    def get_int1(self) -> Any:
+        """The errno, if a system call has failed."""
+        return self._details[7]
 
 
 class Helper:
