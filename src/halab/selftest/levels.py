@@ -58,7 +58,7 @@ ALL = Level(
     "test --all",
     "all that CI runs: two architectures, an evacuation, the Pulumi CLI, a stock host; a skipped test fails the run",
     "not long",
-    (36, 50),
+    (44, 63),
     builds=_BUILDS,
     compiles=_EVERYTHING,
     complete=True,
