@@ -80,7 +80,9 @@ def test_what_bears_a_name_of_the_stack_s_is_an_error_and_nothing_is_made(stack:
 
 def test_it_comes_up_beside_what_is_there_and_a_second_up_changes_nothing(stack: SystemTrial) -> None:
     began = time.monotonic()
-    assert {f"VM {node}" for node in stack.nodes} < set(stack.steps())
+    steps = stack.steps()
+    assert {f"VM {node}" for node in stack.nodes} < set(steps)
+    assert len(steps) > 10 or len(stack.nodes) == 1
     print(f"[lab] up on a system libvirtd: {time.monotonic() - began:.1f} s")
     assert stack.running() == stack.nodes
     assert stack.kept()[1:] == (["halab-bare-cloud", "halab-bare-outer", "lab"], ["halab-bare"])

@@ -14,9 +14,8 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from typer.main import get_command
 
-from halab.cli.app import application, run
+from halab.cli.app import command_tree, run
 from halab.stack import settings
 
 ROOT = Path(__file__).parents[2]
@@ -112,7 +111,7 @@ def test_every_command_refuses_a_bad_file_in_the_same_lines(
 
 
 def test_no_command_that_is_about_a_stack_is_left_out_of_these() -> None:
-    known = get_command(application()).commands  # type: ignore[attr-defined]
+    known = command_tree().commands
     groups = {name: getattr(one, "commands", {"": one}) for name, one in known.items()}
     found = {f"{name} {inner}".strip() for name, group in groups.items() for inner, one in group.items() if about(one)}
     tried = {" ".join(command[: 1 + (command[0] in ("fault", "image", "node", "snapshot"))]) for command in COMMANDS}
@@ -278,7 +277,7 @@ def test_help_is_there_whatever_the_settings_are(monkeypatch: pytest.MonkeyPatch
     assert run(["up", "--help"]) == 0
 
 
-@pytest.mark.parametrize("command", sorted(get_command(application()).commands))  # type: ignore[attr-defined]
+@pytest.mark.parametrize("command", sorted(command_tree().commands))
 def test_no_command_takes_an_option_that_it_does_not_know(
     command: str, place: Place, capsys: pytest.CaptureFixture[str]
 ) -> None:

@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 
+from halab.cli.app import command_tree
 from halab.components.model.topology import derive
 from halab.components.variant import load
 from tests import manual
@@ -34,11 +35,7 @@ def test_the_picture_shows_the_default_stack_as_it_is() -> None:
 
 @pytest.mark.parametrize("page", [page for page in PAGES if page != manual.commands.PAGE], ids=lambda page: page.name)
 def test_every_command_and_option_that_a_page_shows_exists(page: Path) -> None:
-    from typer.main import get_command
-
-    from halab.cli.app import application
-
-    known = get_command(application()).commands  # type: ignore[attr-defined]
+    known = command_tree().commands
     for name, rest in re.findall(r"\./halab ([a-z][a-z-]*)([^`\n#|]*)", page.read_text()):
         assert name in known
         said = rest.partition(" -- ")[0]

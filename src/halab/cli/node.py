@@ -35,10 +35,6 @@ Names = Annotated[list[str], typer.Argument(metavar="NODE", help="Names of nodes
 Wait = Annotated[bool, typer.Option("--wait/--no-wait", help="Wait until the nodes answer SSH; services start later.")]
 
 
-def register(parent: typer.Typer) -> None:
-    parent.add_typer(app, name="node")
-
-
 @contextmanager
 def _verbs(
     stack: str, as_json: bool, names: Sequence[str], others: Sequence[str] = ()
