@@ -64,6 +64,14 @@ def test_a_quiet_part_runs_its_tests_in_one_process_with_the_short_ones_of_their
     assert (tier.passed, tier.failed) == (4, 0)
 
 
+def test_a_part_explains_a_failure_before_its_next_test_runs(tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> None:
+    story = STORY.replace("def test_it_comes_up(): ...", "def test_it_comes_up(): assert 6 * 7 == 41")
+    story = story.replace("def test_it_goes_down(): ...", "def test_it_goes_down(): print('going down')")
+    run_lab(tmp_path, _stages(Asked(parts=("hosts",)))["hosts"], a=story)
+    said = capfd.readouterr().out
+    assert said.index("assert (6 * 7) == 41") < said.index("going down")
+
+
 @pytest.mark.parametrize("marker", ["long", "long('nope')"])
 def test_a_long_test_without_a_known_part_fails_even_a_level_that_leaves_it_out(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str], marker: str

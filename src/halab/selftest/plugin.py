@@ -32,6 +32,19 @@ class _Recorder:
 
 
 @dataclass(frozen=True, eq=False)
+class _EarlyFailures:
+    """pytest explains a failure at the end of its run, which in a part can be an hour later."""
+
+    terminal: pytest.TerminalReporter
+
+    @pytest.hookimpl(trylast=True)
+    def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
+        if report.failed:
+            self.terminal.write_sep("!", f"{report.nodeid} has failed")
+            self.terminal.write_line(report.longreprtext)
+
+
+@dataclass(frozen=True, eq=False)
 class _Workers:
     """After an interrupt, xdist gives its workers ten seconds. They may need minutes to take their clouds down."""
 
@@ -60,6 +73,12 @@ def pytest_configure(config: pytest.Config) -> None:
     if file and not hasattr(config, "workerinput"):
         config.pluginmanager.register(_Recorder(file))
     config.pluginmanager.register(_Workers())
+
+
+def pytest_sessionstart(session: pytest.Session) -> None:
+    plugins = session.config.pluginmanager
+    if session.config.getoption("selftest_part") and not hasattr(session.config, "workerinput"):
+        plugins.register(_EarlyFailures(plugins.getplugin("terminalreporter")))
 
 
 @pytest.hookimpl(tryfirst=True)
