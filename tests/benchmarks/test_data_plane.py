@@ -1,4 +1,4 @@
-"""On `instances`: whether `status` raises a false alarm on a busy cloud, and what a lost gateway or compute costs."""
+"""On `instances`: whether `status` raises a false alarm on a busy cloud, and what the loss of a node costs."""
 
 from __future__ import annotations
 
@@ -12,6 +12,7 @@ from halab.fault import catalog, experiment
 from tests.lab.cli import LIMIT
 from tests.lab.incidents.health import assert_healthy_until
 from tests.lab.instances import INSTANCES
+from tests.lab.support.requests import assert_requests_succeed_without
 from tests.lab.tenant import tenant
 
 pytestmark = [pytest.mark.long("data-plane"), pytest.mark.timeout(2 * LIMIT), INSTANCES]
@@ -52,3 +53,8 @@ def test_named_phases_cover_four_fifths_of_an_evacuation(cloud: Cloud) -> None:
     (result,) = run(cloud, "compute-off")
     named = sum(phase["seconds"] for phase in result.phases["instance"] if not phase["name"].startswith("unexplained"))
     assert named >= 0.8 * result.probes["instance"]["lost"]
+
+
+def test_servers_and_volumes_are_created_while_each_controller_in_turn_stays_off(cloud: Cloud) -> None:
+    cloud.wait_healthy(600)
+    assert_requests_succeed_without(cloud, catalog.core(cloud.topology))

@@ -17,8 +17,8 @@ from tests.lab.cli import cli
 from tests.lab.cloud import sh
 
 _COLLAPSED = derive(load(ROOT, "collapsed"))
-#: Each fault is in exactly one of these: test_faults.py, test_ceph.py, test_lost_compute.py, test_emulated.py,
-#: test_hosts_cloud.py, test_half_dead.py.
+#: Each fault is in exactly one of these: test_faults.py, test_member_faults.py, test_ceph.py, test_lost_compute.py,
+#: test_emulated.py, test_hosts_cloud.py, test_half_dead.py.
 ON_HOSTS = ["host-off", "host-cut"]
 WITH_REDIS = ["redis-hang", "redis-port-cut", "redis-slow"]
 _ELSEWHERE = [entry for entry in FAULTS if entry.name not in ON_HOSTS + WITH_REDIS]
@@ -26,6 +26,14 @@ IN_CONTAINERS = [entry.name for entry in FAULTS if not entry.why_not(_COLLAPSED,
 WITH_CEPH = [entry.name for entry in _ELSEWHERE if entry.lacking(derive(load(ROOT, "instances")))]
 WITH_INSTANCES = [entry.name for entry in _ELSEWHERE if entry.lacking(_COLLAPSED) and entry.name not in WITH_CEPH]
 ON_VMS = [entry.name for entry in _ELSEWHERE if entry.name not in IN_CONTAINERS + WITH_CEPH + WITH_INSTANCES]
+#: Those in containers that leave one member of a service half dead.
+OF_MEMBERS = IN_CONTAINERS[IN_CONTAINERS.index("database-hang") :]
+#: For each fault that clients must notice, a probe that does. Otherwise the fault may have done nothing.
+NOTICED = {
+    **dict.fromkeys(("vip-owner-off", "network-cut", "freeze", "all-off", "all-reset", "network-lossy"), "ping"),
+    **dict.fromkeys(("member-off", "database-kill", "partition", "proxy-hang", "vip-owner-lost"), "database"),
+    **dict.fromkeys(("queue-kill", "queue-restart"), "message"),
+}
 _LEFT_BEHIND = (
     "{ systemctl list-units --all; ls /run /var/lib; cibadmin --query --scope configuration; } 2>&1 |"
     " grep -E 'halab-fault|halab-rpc|stonith-action|value=.Stopped'; :"
@@ -49,4 +57,12 @@ def survives(cloud: Cloud, name: str, timeout: int = 600) -> Any:
         assert set(result["victims"]) <= result["fenced"].keys()
     assert not undo.pending(cloud.workspace.paths)
     assert [left for node in cloud.nodes if (left := sh(cloud, node.name, _LEFT_BEHIND))] == []
+    return result
+
+
+def survives_and_is_noticed(cloud: Cloud, name: str) -> Any:
+    """For the default cloud. Returns the result."""
+    result = survives(cloud, name)
+    if name in NOTICED:
+        assert result["probes"][NOTICED[name]]["failures"] > 0
     return result

@@ -1,4 +1,4 @@
-"""Every architecture as a user has it: up, verified, hit by a fault, verified, down."""
+"""Every architecture as a user has it: up, verified, hit by a fault, rebooted node by node, down."""
 
 from __future__ import annotations
 
@@ -13,9 +13,10 @@ from halab.project import ROOT
 from halab.selftest import CHOICE, variants
 from tests.lab.cli import LIMIT, cli
 from tests.lab.cloud import down, own_cloud, sh, survives_the_vip_owner_s_loss, was_verified
+from tests.lab.support.reboots import FAULTS, inject, one_of_each_role, reboot, serving
 
-#: test_collapsed.py has the default architecture. Under --all, test_plain_pulumi.py takes `keepalived` through this.
-OTHERS = ",".join(variant for variant in Variant if variant is not Variant.COLLAPSED)
+#: One has Pacemaker and one has none. On the others, one node stands for all nodes of its role.
+TESTED_IN_FULL = (Variant.COLLAPSED, Variant.KEEPALIVED)
 
 
 def keeps_golden(variant: Variant) -> bool:
@@ -31,15 +32,26 @@ def case(variant: Variant) -> object:
 
 
 @pytest.mark.thorough
-@pytest.mark.timeout(LIMIT)
-@pytest.mark.parametrize("variant", [*map(case, variants(os.environ.get(CHOICE) or OTHERS))])
-def test_an_architecture_survives_the_loss_of_the_node_that_holds_its_database_s_vip(
-    cloud: Cloud, variant: Variant
-) -> None:
-    golden = keeps_golden(variant)
-    assert was_verified(cloud)
-    assert "SCHED_BATCH" not in sh(cloud, "controller-1", "chrt --pid 1")
-    assert [snapshot.golden for snapshot in cloud.snapshots()] == [True] * golden
-    survives_the_vip_owner_s_loss(cli(cloud), "vip-owner-off", "--restore" if golden else "--no-restore")
-    cli(cloud).run("status", "--drift")
-    down(cloud)
+@pytest.mark.timeout(2 * LIMIT)
+@pytest.mark.parametrize("variant", [*map(case, variants(os.environ.get(CHOICE, "")))], scope="class")
+class TestArchitecture:
+    def test_it_survives_the_loss_of_the_node_that_holds_its_database_s_vip(
+        self, cloud: Cloud, variant: Variant
+    ) -> None:
+        golden = keeps_golden(variant)
+        assert was_verified(cloud)
+        assert "SCHED_BATCH" not in sh(cloud, "controller-1", "chrt --pid 1")
+        assert [snapshot.golden for snapshot in cloud.snapshots()] == [True] * golden
+        survives_the_vip_owner_s_loss(cli(cloud), "vip-owner-off", "--restore" if golden else "--no-restore")
+        cli(cloud).run("status", "--drift")
+
+    @pytest.mark.long("architectures")
+    def test_its_nodes_reboot_in_turn_unfenced_and_no_probe_is_out_for_more_than_five_seconds(
+        self, cloud: Cloud, variant: Variant
+    ) -> None:
+        nodes = serving(cloud) if variant in TESTED_IN_FULL else one_of_each_role(serving(cloud))
+        missed = [f"{node.name}: {miss}" for node in nodes for miss in reboot(cloud, node)]
+        if variant in TESTED_IN_FULL:
+            missed += [f"{fault}: {miss}" for fault in FAULTS for miss in inject(cloud, fault)]
+        assert missed == []
+        down(cloud)

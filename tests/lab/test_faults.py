@@ -1,11 +1,11 @@
-"""Every fault of the catalog that the default cloud can have in containers."""
+"""The faults that the default cloud can have in containers, apart from those of test_member_faults.py."""
 
 from __future__ import annotations
 
 import pytest
 
 from halab import Cloud
-from tests.lab.catalog import IN_CONTAINERS, outages, survives
+from tests.lab.catalog import IN_CONTAINERS, OF_MEMBERS, outages, survives_and_is_noticed
 from tests.lab.cli import LIMIT
 from tests.lab.cloud import assert_survivors_were_told, own_cloud, sh
 
@@ -14,19 +14,11 @@ pytestmark = [
     pytest.mark.timeout(LIMIT),
     own_cloud("collapsed", fence_proof=False, golden=False),
 ]
-#: For each fault that clients must notice, a probe that does. Otherwise the fault may have done nothing.
-NOTICED = {
-    **dict.fromkeys(("vip-owner-off", "network-cut", "freeze", "all-off", "all-reset", "network-lossy"), "ping"),
-    **dict.fromkeys(("member-off", "database-kill", "partition", "proxy-hang", "vip-owner-lost"), "database"),
-    **dict.fromkeys(("queue-kill", "queue-restart"), "message"),
-}
 
 
-@pytest.mark.parametrize("name", IN_CONTAINERS)
+@pytest.mark.parametrize("name", [name for name in IN_CONTAINERS if name not in OF_MEMBERS])
 def test_the_catalog_s_fault_is_survived(cloud: Cloud, name: str) -> None:
-    result = survives(cloud, name)
-    if name in NOTICED:
-        assert result["probes"][NOTICED[name]]["failures"] > 0
+    result = survives_and_is_noticed(cloud, name)
     if name in ("member-off", "corosync-kill"):
         assert list(result["fenced"]) == result["victims"]
         assert "database writer" not in result["held"][result["victims"][0]]

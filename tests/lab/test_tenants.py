@@ -7,20 +7,17 @@ import time
 import pytest
 
 from halab import Cloud
-from halab.fault import Fault, Scenario, faults, workloads
+from halab.fault import faults, targets, workloads
 from halab.fault.catalog import core
 from halab.fault.injection import Together
 from halab.host.waiting import wait_for
 from tests.lab.cli import LIMIT, cli
 from tests.lab.cloud import sh, undone
 from tests.lab.instances import INSTANCES, assert_outlives
-from tests.lab.tenant import Ending, Tenant, tenant
+from tests.lab.support.requests import assert_requests_succeed_without
+from tests.lab.tenant import tenant
 
 pytestmark = [pytest.mark.long("tenants"), pytest.mark.timeout(2 * LIMIT), INSTANCES]
-#: Seconds before the loss at which requests are made, and after it.
-UNDER_WAY = (("server", 8), ("server", 2), ("volume", 1.5), ("volume", 0.5))
-LATER = (("server", 10), ("volume", 20), ("server", 30), ("server", 40), ("volume", 50), ("server", 60))
-LEAD = max(seconds for _, seconds in UNDER_WAY)
 
 
 def test_no_compute_is_fenced_after_a_blip_or_a_reset_of_all_controllers(cloud: Cloud) -> None:
@@ -34,35 +31,10 @@ def test_no_compute_is_fenced_after_a_blip_or_a_reset_of_all_controllers(cloud: 
         assert_outlives(cloud, instance, reset, 0)
 
 
-def batch(cloud: Cloud, user: Tenant, fault: Fault) -> tuple[list[Ending], list[Ending]]:
-    """How the requests under way at the fault ended, and the later ones. The fault lasts until all are deleted."""
-    with Scenario(cloud) as run:
-        under_way = [user.request(kind, LEAD - seconds) for kind, seconds in UNDER_WAY]
-        time.sleep(LEAD)
-        with run.inject(fault):
-            later = [user.request(kind, seconds) for kind, seconds in LATER]
-            endings = [request.result() for request in under_way], [request.result() for request in later]
-            print(f"[lab] {fault}:", *("; ".join(map(str, part)) for part in endings), sep="\n  ")
-            user.delete_all()
-            assert not any(node.power_state().runs for node in fault.nodes)
-        assert run.wait_recovered(900)
-    return endings
-
-
-def total(endings: list[Ending]) -> float:
-    return sum(ending.seconds for ending in endings)
-
-
-def test_servers_and_volumes_are_created_while_each_controller_in_turn_stays_off(cloud: Cloud) -> None:
+def test_servers_and_volumes_are_created_while_the_owner_of_the_database_s_vip_stays_off(cloud: Cloud) -> None:
+    """The benchmark `data-plane` loses each controller in turn."""
     cloud.wait_healthy(600)
-    with tenant(cloud) as user:
-        _, undisturbed = batch(cloud, user, Together([], "undisturbed"))
-        losses = [faults.PowerOff(cloud.node(victim), stay_off=True) for victim in core(cloud.topology)]
-        batches = [batch(cloud, user, loss) for loss in losses]
-    for under_way, later in batches:
-        assert all(ending.succeeded for ending in later)
-        assert total(later) <= 2 * total(undisturbed)
-        assert all(ending.ended and ending.seconds <= 180 for ending in under_way)
+    assert_requests_succeed_without(cloud, [targets.vip_owner(cloud).name])
 
 
 def test_what_no_scheduler_ever_places_ends_in_an_error_and_can_be_deleted(cloud: Cloud) -> None:

@@ -1,21 +1,16 @@
-"""Ordinary operation in every architecture: each node reboots in turn, and clients hardly notice."""
+"""Ordinary operation, such as a node's reboot, and the ways in which clients may notice too much of it."""
 
 from __future__ import annotations
 
-import os
 from typing import Any
-
-import pytest
 
 from halab import Cloud
 from halab.components.model.topology import Node
-from halab.components.variant import Service, Variant
+from halab.components.variant import Service
 from halab.fault.catalog import core
-from halab.selftest import CHOICE, variants
-from tests.lab.cli import LIMIT, cli
-from tests.lab.cloud import down, own_cloud, sh
+from tests.lab.cli import cli
+from tests.lab.cloud import sh
 
-pytestmark = [pytest.mark.long("architectures"), pytest.mark.timeout(2 * LIMIT)]
 #: Seconds that any probe may be out.
 OUTAGE = 5.0
 PROBES = {"ping", "api", "token", "login", "database", "message"}
@@ -56,6 +51,10 @@ def serving(cloud: Cloud) -> list[Node]:
     ]
 
 
+def one_of_each_role(nodes: list[Node]) -> list[Node]:
+    return [node for node in nodes if node == next(other for other in nodes if other.role == node.role)]
+
+
 def reboot(cloud: Cloud, node: Node) -> list[str]:
     result = cli(cloud).watch("ssh", node.name, "--", "systemctl", "reboot")
     report(cloud, f"reboot of {node.name}", result)
@@ -76,20 +75,3 @@ def inject(cloud: Cloud, fault: str) -> list[str]:
         assert result["probes"]["database"]["failures"] > 0, "the proxy never hung"
     assert [left for node in core(topology) if (left := sh(cloud, node, LEFT_BEHIND))] == []
     return misses(result, result["goals"])
-
-
-@pytest.mark.parametrize(
-    "variant",
-    [
-        pytest.param(variant, marks=own_cloud(variant.value, fence_proof=False, golden=False))
-        for variant in variants(os.environ.get(CHOICE, ""))
-    ],
-)
-def test_every_node_reboots_in_turn_unfenced_and_no_probe_is_out_for_more_than_five_seconds(
-    cloud: Cloud, variant: Variant
-) -> None:
-    missed = [f"{node.name}: {miss}" for node in serving(cloud) for miss in reboot(cloud, node)]
-    if variant in (Variant.COLLAPSED, Variant.KEEPALIVED):
-        missed += [f"{fault}: {miss}" for fault in FAULTS for miss in inject(cloud, fault)]
-    assert missed == []
-    down(cloud)
