@@ -19,5 +19,7 @@ prepare() (
 		OS_PLACEMENT_CONFIG_DIR=/tmp/services OS_NEUTRON_CONFIG_FILES="${conf:-}" \
 		OS_NOVA_CONFIG_FILES="/etc/nova/api-paste.ini;${conf:-}" \
 		OS_NOVA_DISABLE_EVENTLET_PATCHING=yes EVENTLET_NO_GREENDNS=yes python3 -m halab_start "$@" >/tmp/start 8>&-
-	install -D -m 0644 /tmp/start "$file"
+	# Another lane's service may read the file at any moment.
+	install -D -m 0644 /tmp/start "$file.new"
+	mv "$file.new" "$file"
 ) 8>/tmp/start.lock
