@@ -35,8 +35,8 @@ class Part:
     is_measured: bool = False
 
 
-def _benchmark(name: str, measures: str, minutes: int) -> Part:
-    return Part(name, measures, minutes, tiers=(BENCHMARK_FOLDER,), quiet=True)
+def _benchmark(name: str, measures: str, minutes: int, builds: tuple[Build, ...] = ()) -> Part:
+    return Part(name, measures, minutes, tiers=(BENCHMARK_FOLDER,), builds=builds, quiet=True)
 
 
 _PULUMI_CLI = Build("the Pulumi CLI with Go", "tests.engine.cli.build", minutes=10)
@@ -132,7 +132,7 @@ PARTS = (
 
 #: They measure a figure or a rate, and fail if it misses its aim. A short test in a part has the mechanism of each.
 BENCHMARKS = (
-    _benchmark("previews", "the processor time and the memory of large clouds' previews", minutes=8),
+    _benchmark("previews", "what large clouds' previews and an unchanged up cost", minutes=9, builds=(_PULUMI_CLI,)),
     _benchmark("hung", "hung members, against a lost node", minutes=45),
     _benchmark("cut", "blocked ports and cut links, against a lost node; freezes", minutes=70),
     _benchmark("measurement", "calibration, and compare's verdicts on worse and equal clouds", minutes=60),

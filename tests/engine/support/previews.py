@@ -14,6 +14,7 @@ import yaml
 
 from halab.project import ROOT
 from tests.engine.cli import home
+from tests.engine.notes import NOTES
 
 FOLDERS = ("components", "src", "cloud-init", "images", "plugins", "stacks")
 
@@ -78,4 +79,26 @@ def preview(project: Path, stack: str, nodes: int, state: Path) -> Cost:
     print(f"{stack}: {cost}")
     assert f"{nodes} nodes" in said
     assert "up would create everything" in said
+    return cost
+
+
+def preview_by_the_pulumi_cli(project: Path, state: Path, folder: Path) -> Cost:
+    """The stack `large`, with a backend in `folder` that keeps no checkpoints."""
+    environment = {
+        "PULUMI_HOME": str(home.make(folder / "pulumi")),
+        "PULUMI_BACKEND_URL": f"file://{folder}",
+        "PULUMI_CONFIG_PASSPHRASE": "correct horse",
+        "PULUMI_SKIP_UPDATE_CHECK": "true",
+        "PULUMI_SKIP_CHECKPOINTS": "true",
+        "HALAB_STATE": str(state),
+        "HALAB_LIBVIRT_URI": "qemu:///system",
+        "HALAB_DOMAIN_TYPE": "qemu",
+        NOTES: str(folder / "notes"),
+    }
+    pulumi = f"{environment['PULUMI_HOME']}/bin/pulumi"
+    run(project, [pulumi, "stack", "init", "large", "--non-interactive"], environment)
+    run(project, [pulumi, "config", "set", "overcommit", "true", "-s", "large"], environment)
+    said, cost = run(project, [pulumi, "preview", "-s", "large", "--non-interactive"], environment)
+    print(f"large under the Pulumi CLI: {cost}")
+    assert "to create" in said
     return cost
