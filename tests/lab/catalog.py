@@ -44,6 +44,11 @@ def outages(result: Any) -> dict[str, float]:
     return {name: probe["outage"] for name, probe in result["probes"].items()}
 
 
+def left_behind(cloud: Cloud) -> list[str]:
+    """What faults have left on the nodes and in the CIB."""
+    return [left for node in cloud.nodes if (left := sh(cloud, node.name, _LEFT_BEHIND))]
+
+
 def survives(cloud: Cloud, name: str, timeout: int = 600) -> Any:
     """Run the fault, which must pass every check and leave nothing behind. Returns the result."""
     cloud.wait_healthy(timeout)
@@ -56,7 +61,7 @@ def survives(cloud: Cloud, name: str, timeout: int = 600) -> Any:
     if find(name).lasts is None and cloud.topology.clusters:
         assert set(result["victims"]) <= result["fenced"].keys()
     assert not undo.pending(cloud.workspace.paths)
-    assert [left for node in cloud.nodes if (left := sh(cloud, node.name, _LEFT_BEHIND))] == []
+    assert left_behind(cloud) == []
     return result
 
 

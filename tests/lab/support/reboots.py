@@ -8,6 +8,7 @@ from halab import Cloud
 from halab.components.model.topology import Node
 from halab.components.variant import Service
 from halab.fault.catalog import core
+from tests.lab.catalog import left_behind
 from tests.lab.cli import cli
 from tests.lab.cloud import sh
 
@@ -15,7 +16,6 @@ from tests.lab.cloud import sh
 OUTAGE = 5.0
 PROBES = {"ping", "api", "token", "login", "database", "message"}
 FAULTS = ("reboot", "vip-move", "proxy-hang", "cache-hang")
-LEFT_BEHIND = "{ systemctl list-units --all; cibadmin --query --scope constraints; } 2>&1 | grep halab-fault; :"
 
 
 def report(cloud: Cloud, what: str, result: Any) -> None:
@@ -73,5 +73,5 @@ def inject(cloud: Cloud, fault: str) -> list[str]:
         assert sh(cloud, result["victims"][0], f"ip -o address show to {topology.vip(Service.GALERA).ip}") == ""
     if fault == "proxy-hang":
         assert result["probes"]["database"]["failures"] > 0, "the proxy never hung"
-    assert [left for node in core(topology) if (left := sh(cloud, node, LEFT_BEHIND))] == []
+    assert left_behind(cloud) == []
     return misses(result, result["goals"])
