@@ -52,7 +52,7 @@ PARTS = (
     ),
     Part("pulumi", "clouds under the Pulumi CLI, egress, an earlier halab's cloud", minutes=35, builds=(_PULUMI_CLI,)),
     Part("api", "the Python API, its example, exports, mirrors, a bare host", minutes=30),
-    Part("tutorial", "the tutorial's commands, taken from its page", minutes=12, quiet=True),
+    Part("tutorial", "the tutorial's commands, taken from its page", minutes=13, quiet=True, is_measured=True),
     Part("incidents", "the default cloud's life, incidents, outages", minutes=30),
     Part("changes", "own changes, timer profiles, an edited stack", minutes=30, builds=(_PULUMI_CLI,), quiet=True),
     Part("releases", "each newer OpenStack: verified, tempest, own code, a reset", minutes=45, quiet=True),
