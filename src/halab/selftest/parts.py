@@ -74,7 +74,7 @@ PARTS = (
     Part("half-dead", "cut links, blocked ports, Redis; no false alarm", minutes=30, quiet=True),
     Part("measures", "the measures against known harm; a campaign of compare", minutes=6, quiet=True, is_measured=True),
     Part("explore", "explore finds a planted setting; it reduces and merges findings", minutes=25, quiet=True),
-    Part("imports", "clouds from imported files; lost casts; what explore found", minutes=20),
+    Part("imports", "clouds from imported files; lost casts; what explore found", minutes=21, is_measured=True),
     Part("architectures", "a lost node, reboots and an instance on every architecture", minutes=52, quiet=True),
     Part("instances", "migration, evacuation, tempest's smoke tests", minutes=60, quiet=True),
     Part("tenants", "reported incidents, resets, and tenants' requests while controllers fail", minutes=35, quiet=True),
