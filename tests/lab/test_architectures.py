@@ -54,4 +54,6 @@ class TestArchitecture:
         if variant in TESTED_IN_FULL:
             missed += [f"{fault}: {miss}" for fault in FAULTS for miss in inject(cloud, fault)]
         assert missed == []
+
+    def test_down_leaves_nothing_of_it(self, cloud: Cloud, variant: Variant) -> None:
         down(cloud)
