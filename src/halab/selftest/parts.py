@@ -101,7 +101,9 @@ PARTS = (
         builds=(_PULUMI_CLI,),
         quiet=True,
     ),
-    Part("services", "every service, a reset of them, other projects' clients", minutes=29, quiet=True),
+    Part(
+        "services", "every service, a reset of them, other projects' clients", minutes=25, quiet=True, is_measured=True
+    ),
     Part("ceph", "Ceph's faults, rebuilds and resets", minutes=40, quiet=True),
     Part("ceph-tempest", "tempest's API and interoperability tests on Ceph", minutes=50, quiet=True),
     Part("ceph-vms", "Ceph in emulated VMs", minutes=40, quiet=True),
