@@ -145,3 +145,18 @@ def test_up_ends_in_a_few_lines_unless_its_times_are_asked_for(
     assert "collapsed is up after 5.0 s" in output
     assert ("critical path" in output) is has_tables
     assert (len(output.splitlines()) > 5) is has_tables
+
+
+def test_up_lists_the_endpoints_by_name_and_in_one_column(
+    monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    built = Built(Summary({}, (), (), 5.0), RunTimes((step("a", 0, 5),), 2), None)
+    outputs = {"endpoints": {"swift-proxy": "https://swift", "nova": "https://nova"}, "ca_certificate": "/ca.pem"}
+    result = UpResult("collapsed", True, "is up", 5.0, {}, "embedded", built, Accepted(True), outputs=outputs)
+    monkeypatch.setattr(Cloud, "update", lambda self, **options: result)
+    assert run_command(["up"]) == 0
+    assert capsys.readouterr().out.splitlines()[-4:-1] == [
+        "  nova         https://nova",
+        "  swift-proxy  https://swift",
+        "  CA           /ca.pem",
+    ]

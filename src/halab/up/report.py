@@ -162,9 +162,11 @@ def show(result: UpResult, console: Console, *, advice: bool = True) -> None:
     verdict = (f"\n{result.stack} {result.verdict}", "bold green" if result.ok else "bold red")
     console.print(Text.assemble(verdict, f" after {text.duration(result.seconds)}"))
     if advice and result.ok and result.changed:
-        for name, url in (result.outputs.get("endpoints") or {}).items():
-            console.print(f"  {name:<10} {url}")
-        console.print(f"  CA         {result.outputs.get('ca_certificate', '')}")
+        endpoints = sorted((result.outputs.get("endpoints") or {}).items())
+        rows = [*endpoints, ("CA", result.outputs.get("ca_certificate", ""))]
+        width = max(len(name) for name, _ in rows)
+        for name, place in rows:
+            console.print(f"  {name:<{width}}  {place}")
         console.print(f"  next: ./halab status · ./halab fault list · ./halab down   (--stack {result.stack})")
 
 
